@@ -1,6 +1,8 @@
 package fence
 
 import (
+	"unsafe"
+
 	"github.com/cilium/ebpf/asm"
 	"golang.org/x/sys/unix"
 
@@ -21,6 +23,21 @@ const (
 	stackGroup = stackKey - 4            // index of the group
 )
 
+// Offsets in a groupState.
+const (
+	offDeadline = int16(unsafe.Offsetof(groupState{}.Deadline))
+	offLapse    = int16(unsafe.Offsetof(groupState{}.Lapse))
+	offHush     = int16(unsafe.Offsetof(groupState{}.Hush))
+	offRelay    = int16(unsafe.Offsetof(groupState{}.Relay))
+)
+
+// Registers with the same meaning in both programs. Each function names the others.
+const (
+	regFound    = asm.R0 // points to the value of the last lookup
+	regNow      = asm.R0 // after a call of the clock
+	regProtocol = asm.R8 // of the transport header, after [tcfilter.Writer.Parse]
+)
+
 // table is a BPF map by its file descriptor; *ebpf.Map is one.
 type table interface{ FD() int }
 
@@ -32,25 +49,28 @@ type table interface{ FD() int }
 //	counts: index -> number of dropped packets (8 bytes)
 type tables struct{ addrs, hints, groups, counts table }
 
-// lookupGroup points register 0 to the state of the group whose index it points to.
+// lookupGroup finds the state of a group, or passes the packet. In: regFound, which points to the group's index. Out: regFound, stackGroup.
+// Overwrites R1 to R5.
 func lookupGroup(w *tcfilter.Writer, t tables) {
-	w.Add(asm.LoadMem(asm.R1, asm.R0, 0, asm.Word), asm.StoreMem(asm.RFP, stackGroup, asm.R1, asm.Word))
+	const index = asm.R1
+	w.Add(asm.LoadMem(index, regFound, 0, asm.Word), asm.StoreMem(asm.RFP, stackGroup, index, asm.Word))
 	w.Lookup(t.groups.FD(), stackGroup, tcfilter.Miss)
 }
 
 // leaving drops resets without ACK from an address whose group is hushed: these come from a TCP stack that does not know the connection.
 // Packets that IPVS forwards have the client's address as their source.
 func leaving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructions {
+	const flags, hush = asm.R1, asm.R7
 	if w.Ethernet && w.Privileged {
 		quickLeaving(w)
 	}
 	w.Label("general")
 	w.Parse(tcfilter.Parts{Transport: offTCPFlags + 1, IP: func(f *tcfilter.Family) {
 		w.Add(
-			asm.JNE.Imm(asm.R8, unix.IPPROTO_TCP, tcfilter.Miss),
-			asm.LoadMem(asm.R1, asm.RFP, tcfilter.StackTransport+offTCPFlags, asm.Byte),
-			asm.And.Imm(asm.R1, tcpRST|tcpACK),
-			asm.JNE.Imm(asm.R1, tcpRST, tcfilter.Miss),
+			asm.JNE.Imm(regProtocol, unix.IPPROTO_TCP, tcfilter.Miss),
+			asm.LoadMem(flags, asm.RFP, tcfilter.StackTransport+offTCPFlags, asm.Byte),
+			asm.And.Imm(flags, tcpRST|tcpACK),
+			asm.JNE.Imm(flags, tcpRST, tcfilter.Miss),
 		)
 		w.Address(f, stackKey, f.Source)
 		w.Add(asm.Ja.Label("address"))
@@ -59,9 +79,9 @@ func leaving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructio
 	w.Lookup(t.addrs.FD(), stackKey, tcfilter.Miss)
 	lookupGroup(w, t)
 	w.Add(
-		asm.LoadMem(asm.R7, asm.R0, 16, asm.DWord), // groupState.Hush
+		asm.LoadMem(hush, regFound, offHush, asm.DWord),
 		clock.Call(),
-		asm.JGT.Reg(asm.R0, asm.R7, tcfilter.Miss),
+		asm.JGT.Reg(regNow, hush, tcfilter.Miss),
 	)
 	w.Return(tcfilter.Drop)
 	return w.End(tcfilter.Continue)
@@ -69,6 +89,10 @@ func leaving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructio
 
 // arriving drops packets for an address whose group's deadline has passed. clock is the helper that reads the clock.
 func arriving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructions {
+	const field, one = asm.R1, asm.R1
+	// From the label "guarded" on, the packet is no longer read, and these replace the results of Parse. isRequest is 1 for ARP and for a
+	// neighbour solicitation.
+	const relay, deadline, lapse, isRequest = asm.R6, asm.R7, asm.R8, asm.R9
 	if w.Ethernet && w.Privileged {
 		quickArriving(w, t, clock)
 	}
@@ -79,7 +103,7 @@ func arriving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructi
 	w.Label("general")
 	w.Parse(tcfilter.Parts{
 		ARP: func() {
-			w.Add(asm.LoadMem(asm.R1, asm.RFP, tcfilter.StackTransport+6, asm.Half), asm.JNE.Imm(asm.R1, tcfilter.Native16(1), tcfilter.Miss))
+			w.Add(asm.LoadMem(field, asm.RFP, tcfilter.StackTransport+6, asm.Half), asm.JNE.Imm(field, tcfilter.Native16(1), tcfilter.Miss))
 			request(tcfilter.IPv4, 24)
 		},
 		IP: func(f *tcfilter.Family) {
@@ -89,39 +113,39 @@ func arriving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructi
 			}
 			w.Address(f, stackKey, f.Dest)
 			w.Lookup(t.addrs.FD(), stackKey, unguarded)
-			w.Add(asm.Mov.Imm(asm.R9, 0), asm.Ja.Label("guarded"))
+			w.Add(asm.Mov.Imm(isRequest, 0), asm.Ja.Label("guarded"))
 		},
 	})
 
 	w.Label("solicitation") // many addresses share its multicast address
 	w.ParseTransport(tcfilter.IPv6, 24, tcfilter.Miss)
 	w.Add(
-		asm.JNE.Imm(asm.R8, unix.IPPROTO_ICMPV6, tcfilter.Miss),
-		asm.LoadMem(asm.R1, asm.RFP, tcfilter.StackTransport, asm.Byte),
-		asm.JNE.Imm(asm.R1, icmp6Solicitation, tcfilter.Miss),
+		asm.JNE.Imm(regProtocol, unix.IPPROTO_ICMPV6, tcfilter.Miss),
+		asm.LoadMem(field, asm.RFP, tcfilter.StackTransport, asm.Byte),
+		asm.JNE.Imm(field, icmp6Solicitation, tcfilter.Miss),
 	)
 	request(tcfilter.IPv6, 8)
 
 	w.Label("request")
 	w.Lookup(t.addrs.FD(), stackKey, tcfilter.Miss)
-	w.Add(asm.Mov.Imm(asm.R9, 1)) // a request for the address
+	w.Add(asm.Mov.Imm(isRequest, 1))
 
 	w.Label("guarded")
 	lookupGroup(w, t)
 	w.Add(
-		asm.LoadMem(asm.R7, asm.R0, 0, asm.DWord),  // groupState.Deadline
-		asm.LoadMem(asm.R8, asm.R0, 8, asm.DWord),  // groupState.Lapse
-		asm.LoadMem(asm.R6, asm.R0, 24, asm.DWord), // groupState.Relay; the packet is not read after this
+		asm.LoadMem(deadline, regFound, offDeadline, asm.DWord),
+		asm.LoadMem(lapse, regFound, offLapse, asm.DWord),
+		asm.LoadMem(relay, regFound, offRelay, asm.DWord),
 		clock.Call(),
-		asm.JLE.Reg(asm.R0, asm.R7, tcfilter.Miss),
-		asm.JNE.Imm(asm.R9, 0, "late"),
-		asm.JLE.Reg(asm.R0, asm.R6, tcfilter.Miss),
-		asm.JEq.Imm(asm.R8, 0, "count").WithSymbol("late"),
-		asm.JGE.Reg(asm.R0, asm.R8, tcfilter.Miss),
+		asm.JLE.Reg(regNow, deadline, tcfilter.Miss),
+		asm.JNE.Imm(isRequest, 0, "late"),
+		asm.JLE.Reg(regNow, relay, tcfilter.Miss),
+		asm.JEq.Imm(lapse, 0, "count").WithSymbol("late"),
+		asm.JGE.Reg(regNow, lapse, tcfilter.Miss),
 	)
 	w.Label("count")
 	w.Lookup(t.counts.FD(), stackGroup, "drop")
-	w.Add(asm.Mov.Imm(asm.R1, 1), asm.StoreXAdd(asm.R0, asm.R1, asm.DWord))
+	w.Add(asm.Mov.Imm(one, 1), asm.StoreXAdd(regFound, one, asm.DWord))
 	w.Label("drop")
 	w.Return(tcfilter.Drop)
 	return w.End(tcfilter.Continue)
