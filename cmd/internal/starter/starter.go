@@ -258,8 +258,9 @@ func (c *Cluster) usesShortcut() bool {
 func (c *Cluster) directorText(i int) string {
 	director, election := fmt.Sprintf("director: {interface: %s}\n", quote(c.Interface)), c.trackers()
 	if c.usesShortcut() {
-		director = "# The shortcut forwards established connections at half the cost. Rate limits and other BPF programs on this host\n" +
-			"# then miss most of their packets.\n" + fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quote(c.Interface))
+		director = "# The shortcut forwards established connections at half the cost. Rate limits, other BPF programs and the kernel's\n" +
+			"# IPVS counters, which ipvsadm and node_exporter read, then miss most of their packets.\n" +
+			fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quote(c.Interface))
 	}
 	if c.Import != nil {
 		director = fmt.Sprintf("director:\n  interface: %s\n%s", quote(c.Interface), c.Import.director)
