@@ -218,7 +218,7 @@ type packet struct {
 	size     int  // of the data
 	form     string
 	segment  uint16 // the size of the data in each segment, if the network card has merged them
-	unparsed bool   // the card has not said where the TCP header of those segments begins
+	unparsed bool   // the card has not reported where the TCP header of those segments begins
 	tap      string // "" for eth0
 	vlan     uint16
 	tagged   bool

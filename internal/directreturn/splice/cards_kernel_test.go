@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/offload"
 )
 
-// distributorHost is an agent with the filters of a distributor, in a namespace of its own. Bonds without ports stand in for cards, because
+// distributorHost is an agent with the filters of a distributor, in a namespace of its own. Bonds without ports represent cards, because
 // they have LRO.
 type distributorHost struct {
 	*Agent
