@@ -36,7 +36,7 @@ type Event struct {
 	Key                    string // for kind incident: the same in all events of an incident, on every director
 	// Peak is the highest level that a resolved incident had, and is not sent. Sinks for that level also receive the end.
 	Peak slog.Level
-	// Mark is for [Options].Tell, and is not sent.
+	// Mark is for the functions of [Options], and is not sent.
 	Mark any
 }
 

@@ -41,6 +41,8 @@ type Options struct {
 	Outdated func(ctx context.Context, e *Event) (outdated, known bool)
 	// Trouble is called when a sink loses events, and when it has recovered. It must not block.
 	Trouble func(level slog.Level, sink, text string)
+	// Accepted is called when a sink has accepted an event, while that is still in its queue.
+	Accepted func(sink string, e *Event)
 }
 
 // Notifier sends events to sinks. It is safe for concurrent use.
@@ -73,6 +75,9 @@ func New(o Options) (*Notifier, error) {
 	}
 	if o.Trouble == nil {
 		o.Trouble = func(slog.Level, string, string) {}
+	}
+	if o.Accepted == nil {
+		o.Accepted = func(string, *Event) {}
 	}
 	n := &Notifier{opts: o, log: o.Log, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	n.sender = n.senderOf
@@ -268,6 +273,7 @@ func (n *Notifier) Test(ctx context.Context, name string, e Event) ([]Answer, er
 			out[i] = Answer{Name: s.Name, Kind: s.Kind(), Took: time.Since(begin)}
 			if err == nil {
 				out[i].Said = send.reply()
+				q.passedTest()
 			} else { // parts of it may come from the server
 				out[i].Err = errors.New(plaintext.Line(err.Error(), maxError))
 			}

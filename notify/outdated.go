@@ -49,20 +49,13 @@ func (q *queue) outdated(ctx context.Context, limit time.Duration) map[*Event]bo
 	}
 }
 
-// dropOutdated removes the events that have turned out to be untrue, before a retry. They do not count as lost. The end of an incident is
-// removed too if the sink has never received its beginning.
+// dropOutdated removes the events that have turned out to be untrue, before a retry. They do not count as lost.
 func (q *queue) dropOutdated(ctx context.Context, limit time.Duration) {
 	outdated := q.outdated(ctx, limit)
 	q.mu.Lock()
 	before := len(q.list)
 	q.sending = 0
-	q.list = slices.DeleteFunc(q.list, func(e *Event) bool {
-		if outdated[e] && e.State == Open {
-			q.unopened[e.Key] = true
-			return true
-		}
-		return outdated[e] || q.endsUnopened(e)
-	})
+	q.list = slices.DeleteFunc(q.list, func(e *Event) bool { return outdated[e] })
 	dropped := before - len(q.list)
 	if dropped > 0 && len(q.list) == 0 && q.lost == 0 {
 		q.st.Failing = time.Time{} // no retry is left that could end this state, and the next event may be days away
@@ -71,13 +64,6 @@ func (q *queue) dropOutdated(ctx context.Context, limit time.Duration) {
 	if dropped > 0 {
 		q.n.log.Info("not sending events from a time in which another director served", "sink", q.name, "events", dropped)
 	}
-}
-
-// endsUnopened reports whether an event that will be sent next ends an incident that the sink does not know. The caller holds mu.
-func (q *queue) endsUnopened(e *Event) bool {
-	unopened := q.unopened[e.Key]
-	delete(q.unopened, e.Key)
-	return unopened && e.State == Resolved
 }
 
 // connectedKey is the key of a context's function that may reject a new connection.

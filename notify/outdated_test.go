@@ -21,12 +21,10 @@ import (
 func TestRetryDropsOutdatedEvents(t *testing.T) {
 	for _, tc := range []struct {
 		served bool
-		lasts  time.Duration // the incident
 		want   string
 	}{
-		{true, 5 * time.Minute, "role"},
-		{true, 30 * time.Second, "role"}, // its end is queued behind its beginning
-		{false, 5 * time.Minute, "role verdict open end"},
+		{true, "role end"},
+		{false, "role verdict open end"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			repaired := time.Now().Add(time.Minute)
@@ -51,7 +49,7 @@ func TestRetryDropsOutdatedEvents(t *testing.T) {
 			w.Add(Event{Kind: sink.Role, Level: slog.LevelWarn, Text: "role", Time: time.Now()})
 			w.Add(Event{Kind: sink.Verdict, Level: slog.LevelError, Text: "verdict", Time: time.Now()})
 			w.Add(Event{Kind: sink.Incident, Level: slog.LevelError, Key: "k", State: Open, Text: "open", Time: time.Now()})
-			time.Sleep(tc.lasts)
+			time.Sleep(30 * time.Second)
 			w.Add(Event{Kind: sink.Incident, Peak: slog.LevelError, Key: "k", State: Resolved, Text: "end", Time: time.Now()})
 			time.Sleep(5 * time.Minute)
 			if got := f.taken(); got != tc.want || w.Status()[0].Dropped > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	// a fifth.
 	minPause = time.Second
 	maxPause = time.Minute
+	// maxPagerPause replaces maxPause for a sink of incidents, which must get them within a minute of its recovery.
+	maxPagerPause = 20 * time.Second
 	// maxRetryAfter limits the pause that a sink can request.
 	maxRetryAfter = 5 * time.Minute
 )
@@ -66,12 +69,10 @@ type queue struct {
 	sending  int                      // number of events at the head that are being sent
 	st       Status
 	lost     uint64 // dropped since it began to fail
-	// unopened has the keys of the incidents whose beginning was outdated.
-	unopened map[string]bool
 }
 
 func newQueue(s *sink.Sink, n *Notifier) *queue {
-	q := &queue{name: s.Name, n: n, wake: make(chan struct{}, 1), removed: make(chan struct{}), unopened: make(map[string]bool)}
+	q := &queue{name: s.Name, n: n, wake: make(chan struct{}, 1), removed: make(chan struct{})}
 	q.set(s)
 	return q
 }
@@ -104,7 +105,7 @@ func (q *queue) settings() (sink.Sink, sender) {
 // add queues an event if the sink subscribes to it.
 func (q *queue) add(e *Event) {
 	q.mu.Lock()
-	if !q.sink.Takes(e.Kind, max(e.Level, e.Peak)) || e.Sink == q.name || q.endsUnopened(e) {
+	if !q.sink.Takes(e.Kind, max(e.Level, e.Peak)) || e.Sink == q.name {
 		q.mu.Unlock()
 		return
 	}
@@ -236,6 +237,9 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 		if ctx.Err() != nil && err != nil {
 			return // cancelled, not a failure of the sink
 		}
+		for i := 0; err == nil && i < len(list); i++ {
+			q.n.opts.Accepted(q.name, list[i])
+		}
 		wait := q.sent(s, list, err)
 		if !wait {
 			if retrying { // the events behind it have waited too
@@ -250,6 +254,9 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 			d = max(d, min(l.after, maxRetryAfter))
 		}
 		delay = min(2*delay, maxPause)
+		if slices.Contains(s.Events, sink.Incident) {
+			delay = min(delay, maxPagerPause)
+		}
 		if !q.pause(ctx, stop, d-d/5+rand.N(2*d/5)) {
 			return
 		}
@@ -263,6 +270,15 @@ func (q *queue) failing() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return !q.st.Failing.IsZero() && !q.responds
+}
+
+// passedTest ends the failure of a sink that has no event left to retry.
+func (q *queue) passedTest() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.list) == 0 {
+		q.st.Failing = time.Time{}
+	}
 }
 
 // pause waits before the next attempt, unless the settings of the sink change. It reports whether to continue.

@@ -19,6 +19,7 @@ import (
 )
 
 // runRecipe passes an event about an incident to the script in a section of the manual. url replaces the address of PagerDuty.
+// The clock of the director is a minute ahead.
 func runRecipe(t *testing.T, section, argument, url, director, state string) error {
 	t.Helper()
 	_, text, _ := strings.Cut(filetest.Read(t, "../docs/monitoring.md"), "\n### "+section+"\n")
@@ -28,7 +29,7 @@ func runRecipe(t *testing.T, section, argument, url, director, state string) err
 		t.Fatalf("no user (%v), or the recipe would leave this host:%s", err, text)
 	}
 	e := event(`pool "shop" is $(down) ` + strings.Repeat("x", 2000))
-	e.Kind, e.Key, e.State, e.Director, e.Time = sink.Incident, "pool/shop", state, director, time.Now()
+	e.Kind, e.Key, e.State, e.Director, e.Time = sink.Incident, "pool/shop", state, director, time.Now().Add(time.Minute)
 	e.Level = map[string]slog.Level{Open: slog.LevelWarn, Worse: slog.LevelError}[state]
 	s := script{set: &sink.Script{Command: []string{"/bin/sh", "-c", text, "recipe", argument}, User: me.Username}}
 	return s.send(t.Context(), []*Event{e})
@@ -64,7 +65,7 @@ func TestAlertmanagerRecipe(t *testing.T) {
 		return list
 	}
 	polltest.Until(t, "the event is accepted", func() bool { return send("d1", Open) == nil })
-	if got := alerts(); len(got) != 1 || got[0].StartsAt.After(time.Now()) || got[0].Labels["severity"] != "warning" {
+	if got := alerts(); len(got) != 1 || got[0].StartsAt.After(time.Now().Add(time.Minute)) || got[0].Labels["severity"] != "warning" {
 		t.Fatalf("the alerts are %.300v", got)
 	}
 	if err := send("d1", Worse); err != nil {

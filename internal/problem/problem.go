@@ -43,12 +43,16 @@ type Problem struct {
 	Subject string `json:"subject,omitempty"`
 	// Total is set if no client of VIP is served while the problem is critical.
 	Total bool `json:"total,omitempty"`
+	// AllClients is set if no client of Service or Pool is served while the problem is critical. [ServiceDown] implies that.
+	AllClients bool `json:"all_clients,omitempty"`
 }
 
 // Subjects that affect notifications.
 const (
 	ByDrain    = "drain"    // of [NoRedundancy]: real servers are out on purpose
 	ByFailover = "failover" // of [StandbyUnavailable], only in incidents: the director has just lost its VIPs
+	ByReboot   = "reboot"   // of [ServerDown] and [PoolImpaired], only in incidents: the host has not returned
+	ByRestarts = "restarts" // of [DaemonFault], only in incidents: the daemon keeps restarting
 	OfTable    = "table"    // of [Routing]: the IPVS tables differ
 )
 

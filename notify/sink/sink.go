@@ -51,7 +51,7 @@ const (
 	Verdict     = "verdict"     // the site became healthy, degraded or critical
 	RoleHook    = "hook"        // a role hook has failed or recovered
 	Notify      = "notify"      // a sink has failed or recovered
-	Incident    = "incident"    // a failure with its consequences began, got worse or ended
+	Incident    = "incident"    // an outage, or a failure with its consequences, began or ended
 	Test        = "test"        // drover notify test; sent to every tested sink
 )
 

@@ -53,6 +53,8 @@ type Cluster struct {
 	UsedPorts map[string][]uint16 `json:"used_ports,omitempty"`
 	// Shortcuts has the live directors whose file has director.shortcut.
 	Shortcuts []Shortcut `json:"shortcuts,omitempty"`
+	// Incidents has the open incidents, outages first.
+	Incidents []Incident `json:"incidents,omitempty"`
 
 	Reversals []string `json:"reversals,omitempty" doc:"Only in the response to a handover: why it will not last."`
 }

@@ -74,16 +74,14 @@ func (e event) isPlanned() bool {
 	return slices.Contains(restarts, e.name) || slices.ContainsFunc(plannedEvents, func(p event) bool { return p.String() == e.String() })
 }
 
-// pages returns the least and the most messages that the pager gets before the repair, without those about the end of an incident. alarm
-// is set if the directors have stopped reporting healthy.
+// pages returns the least and the most incidents that the pager gets before the repair. alarm is set if the directors have stopped
+// reporting healthy.
 func (e event) pages(alarm bool) (least, most int) {
 	switch {
 	case e.name == "server-pauses": // its checks fail for several seconds, which directors cannot distinguish from a failure
 		return 0, 1
 	case e.name == "applications-restart-in-turn", e.String() == "deployment@health page": // each server fails without a drain
 		return 0, 3
-	case e.name == "checks-deny-successor": // the sender changes twice just after the first message, and each new one may repeat it
-		return 1, 3
 	case e.isPlanned(), e.routine && e.brief:
 		return 0, 0
 	case slices.Contains([]string{"directors-killed", "standalone-hangs", "standalone-killed"}, e.name): // no director can send
@@ -116,7 +114,7 @@ func (s *site) addPagers() {
 	}
 }
 
-// received returns the messages of all directors to a sink, without the ends of incidents.
+// received returns the messages of all directors to a sink, without the ends of incidents. Each begins with its director and its key.
 func (s *site) received(sink string) (texts []string) {
 	for _, h := range s.directors() {
 		lines, _ := os.ReadFile(h.path(sink)) // it is missing until the first message
@@ -151,7 +149,7 @@ func (p *pagerCheck) since(sink string, before []string) []string {
 	return list
 }
 
-// beforeRepair waits for the first message about a failure, and limits their number.
+// beforeRepair waits for the first incident of a failure, and limits their number. Pagers ignore the repetition of a key.
 func (p *pagerCheck) beforeRepair(alarm bool) {
 	least, most := p.event.pages(alarm)
 	var got []string
@@ -162,23 +160,23 @@ func (p *pagerCheck) beforeRepair(alarm bool) {
 		}
 		return nil
 	})
-	p.t.Logf("pages: %d %q", len(got), got)
-	if err != nil || len(got) > most {
-		p.t.Errorf("the pager got %d messages, want %d to %d", len(got), least, most)
+	incidents := countKeys(got)
+	p.t.Logf("pages: %d %q", incidents, got)
+	if err != nil || incidents > most {
+		p.t.Errorf("the pager got %d incidents, want %d to %d", incidents, least, most)
 	}
-	if p.event.name == "checks-deny-successor" && countDistinct(got) > 2 {
-		p.t.Error("the third message repeats none of the others")
+	if len(got) > 2*incidents { // a successor repeats a message, or the cause is found later
+		p.t.Errorf("the pager got %d messages for %d incidents", len(got), incidents)
 	}
 }
 
-// countDistinct returns the number of different messages in a result of received, whichever directors have sent them.
-func countDistinct(messages []string) int {
-	texts := make(map[string]bool)
+// countKeys returns the number of different keys in a result of received, whichever directors have sent them.
+func countKeys(messages []string) int {
+	keys := make(map[string]bool)
 	for _, message := range messages {
-		_, text, _ := strings.Cut(message, ": ")
-		texts[text] = true
+		keys[strings.Fields(message)[1]] = true
 	}
-	return len(texts)
+	return len(keys)
 }
 
 // lostLease reports whether a director has warned that it could not renew a lease.

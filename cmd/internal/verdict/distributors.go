@@ -101,7 +101,7 @@ func (s *Site) checkLostDistributor(r *report, m *api.Member) {
 		if j < 0 {
 			continue
 		}
-		if active := s.member(g.Active); active != nil && hostOf(active) == hostOf(m) {
+		if active := s.member(g.Active); active != nil && active.State == alive && hostOf(active) == hostOf(m) {
 			p.Text += ", on the host that has VIP " + g.VIPs[j]
 			r.add(problem.HolderWithoutDistributor, p)
 			return
@@ -171,7 +171,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	}
 	switch {
 	case worst.Serving == 0:
-		p.Text = fmt.Sprintf("pool %s has no available real server%s", name, where)
+		p.Text, p.AllClients = fmt.Sprintf("pool %s has no available real server%s", name, where), where == ""
 		r.add(problem.PoolDown, p)
 	case len(down) > 0:
 	case worst.Down > 0: // an announcement names a limited number of servers

@@ -125,7 +125,7 @@ func (r *Reaper) reap(started, now time.Time, mayForget bool) {
 		case m.remembered && r.forgottenElsewhere(m.name, fails):
 			_ = r.forget(m, all) // an error means that it has just returned
 		case !r.o.Active():
-		case m.departed() && r.o.Node.Absence(m.name) >= keepLeft:
+		case m.departed() && r.o.Node.Absence(m.name) >= r.keepFor(m):
 			_ = r.forget(m, all)
 		case m.remembered && now.Sub(started) >= r.o.ForgetAfter() && checks().of(m) == unchecked: // it gets no clients
 			_ = r.forget(m, all)
@@ -134,6 +134,14 @@ func (r *Reaper) reap(started, now time.Time, mayForget bool) {
 		}
 	}
 	r.report(all)
+}
+
+// keepFor returns how long a departed member is remembered. One that has left for a reboot is missing once that is overdue.
+func (r *Reaper) keepFor(m *member) time.Duration {
+	if !m.replaced && gossip.IsRebooting(r.o.Node, m.name) {
+		return gossip.MaxReboot + r.o.ForgetAfter()
+	}
+	return keepLeft
 }
 
 // forgottenElsewhere reports whether a remembered member was forgotten while this director was down: another director neither has its

@@ -99,6 +99,7 @@ func (s *site) endpointProblem(e *endpoint, v *votes) problem.Problem {
 	p := problem.ClientsFailing.New(problem.Details{Text: "some clients of " + e.subject() + " fail"})
 	if v.total {
 		p.Text, p.Total = "all clients of "+e.subject()+" fail", len(s.index.byVIP[e.addr.Addr()]) <= 1
+		p.AllClients = e.service != nil && !e.service.MultiPort()
 	}
 	p.Cause, p.Fix = s.explain(e, &v.failures, v.stage,
 		fmt.Sprintf("%d of %s %s", len(v.voters), plaintext.Plural(v.tried, "recent client"), symptom(v.stage)))

@@ -75,6 +75,7 @@ type endpoint struct {
 	history []entry // ordered by decided
 	total   uint64  // completed handshakes
 	tally   tally
+	recency recency
 	// steppedBack is when routers began to prefer another director; zero if they do not.
 	steppedBack time.Time
 	// lastSeen is when the last connection of a voter was decided, and lastRate the number of handshakes in the history when its silence
@@ -200,6 +201,7 @@ func (l *ledger) add(o *handshake.Outcome, local bool, now time.Time) (added boo
 	x.ignored = !o.OK && (!known || !e.canVote(c, o))
 	l.attempted = l.attempted || o.Repeated && !local
 	l.counts.add(e, "", &x)
+	e.recency.add(&x)
 	counted := e.tally.add(&x, known && (o.Stage == handshake.Connect || c.replied))
 	l.recent.Add(outcome.Subject{Kind: stageKinds[o.Stage], Address: e.addr}, counted, now)
 	if o.OK {

@@ -150,6 +150,7 @@ func (m *Monitor) close() {
 	m.report(nil)
 	countsRecord.Unpublish(m.o.Node)
 	portsRecord.Unpublish(m.o.Node)
+	servedRecord.Unpublish(m.o.Node)
 }
 
 func (m *Monitor) step(ctx context.Context) {
@@ -176,6 +177,7 @@ func (m *Monitor) step(ctx context.Context) {
 	m.report(slices.Concat(m.refusing, m.paths.evaluate(s, found.problems, now), m.limitations()))
 	m.scanTransfers(s, now)
 	m.share(s, now)
+	m.shareServed(now)
 	m.snapshot.Store(&snapshot{counts: maps.Clone(m.ledger.counts), echoes: s.Results, silent: found.silent, usage: m.ledger.usage(s)})
 	m.round++
 }

@@ -129,6 +129,7 @@ func (c *pathCheck) add(vip netip.Addr, p problem.Problem) {
 		p.Severity = problem.Notice
 	} else if p.Severity == problem.Critical && c.now.Sub(c.ledger.acknowledged[vip]) < servedAge {
 		p.Severity, p.Total, p.Summary = problem.Degraded, false, "echoes are lost"
+		p.AllClients = false
 		p.Text = fmt.Sprintf("new connections to %s may fail, although established ones work", vip)
 	}
 	c.problems = append(c.problems, p)
@@ -329,7 +330,7 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 			found = found[:1]
 			p := &found[0]
 			p.Severity, p.Server, p.Total = problem.Critical, "", len(c.index.byVIP[vip]) == 1
-			p.Text = fmt.Sprintf("no real server of %s can reply through the gateway", svc.Name)
+			p.Text, p.AllClients = fmt.Sprintf("no real server of %s can reply through the gateway", svc.Name), true
 		}
 		for _, p := range found {
 			c.add(vip, p)

@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -23,6 +24,12 @@ func (s *Server) forgetMember(ctx context.Context, q api.Forget) (*api.Forgotten
 		return nil, admin.Refuse(http.StatusBadRequest, "server is missing: expected the name or the address of a member")
 	}
 	name, pools, err := s.director.Members.Forget(edit.ParseServer(q.Server), q.DryRun)
+	if err == nil { // the incident of a member outlasts its place in the pool
+		paged, found := s.View.DeleteServer(cmp.Or(name, q.Server), q.DryRun)
+		if found && name == "" {
+			name, pools = q.Server, paged
+		}
+	}
 	out := &api.Forgotten{Node: name, Pools: pools}
 	if name == "" {
 		return out, err

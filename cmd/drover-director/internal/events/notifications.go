@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/incident"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/rolehook"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
@@ -31,6 +33,7 @@ type Notifications struct {
 	start     int64  // in milliseconds since 1970; makes the IDs of each run unique
 	cluster   atomic.Pointer[director.Director]
 	hooks     atomic.Pointer[rolehook.Runner]
+	pager     atomic.Pointer[incident.Pager]
 	incidents atomic.Uint64 // counts their events
 }
 
@@ -44,6 +47,7 @@ func NewNotifications(f *spec.File, log *Log, o notify.Options) (*Notifications,
 		t.name, _, _ = strings.Cut(host, ".")
 	}
 	o.Tell, o.Outdated, o.Trouble = t.mustSend, t.outdated, log.sinkProblem
+	o.Accepted = t.accepted
 	var err error
 	if t.notifier, err = notify.New(o); err != nil {
 		return nil, err
@@ -82,36 +86,49 @@ func (t *Notifications) add(seq uint64, e notify.Event) {
 	t.notifier.Add(e)
 }
 
-// Incident passes an event about an incident to the sinks. The log does not store it, because it repeats other events.
-func (t *Notifications) Incident(e notify.Event) {
+// NewPager returns the pager that sends incidents to these sinks. It is called once, after [Notifications.SetDirector].
+func (t *Notifications) NewPager(log *slog.Logger) *incident.Pager {
+	d := t.cluster.Load()
+	p := incident.New(incident.Options{Node: d.Node, Foreign: d.Foreign, Sinks: t, DataDir: t.log.DataDir(), Log: log})
+	t.pager.Store(p)
+	return p
+}
+
+// IncidentSinks implements [incident.Sinks].
+func (t *Notifications) IncidentSinks() map[string]slog.Level {
+	return t.notifier.Subscribers(sink.Incident)
+}
+
+// SendIncident implements [incident.Sinks]. The log does not store the event, because it repeats others.
+func (t *Notifications) SendIncident(name string, e notify.Event) {
 	e.ID, e.Director, e.Cluster = fmt.Sprintf("%s-%d-incident-%d", t.name, t.start, t.incidents.Add(1)), t.name, t.label
-	t.notifier.Add(e)
+	t.notifier.AddTo(name, e)
+}
+
+// RetainIncidents implements [incident.Sinks].
+func (t *Notifications) RetainIncidents(name string, keep func(*notify.Event) bool) {
+	t.notifier.Retain(name, func(e *notify.Event) bool { return e.Kind != sink.Incident || keep(e) })
+}
+
+// accepted implements Accepted of [notify.Options].
+func (t *Notifications) accepted(name string, e *notify.Event) {
+	if e.Kind == sink.Incident {
+		t.pager.Load().Accepted(name, e)
+	}
 }
 
 // outdated implements Outdated of [notify.Options]. A director that is cut off finds the whole site down, while its successor knows better.
 func (t *Notifications) outdated(ctx context.Context, e *notify.Event) (outdated, known bool) {
 	d := t.cluster.Load()
-	if d == nil || !judgesSite(e) {
-		return false, true
+	switch opened := incident.Doubtful(e); {
+	case d == nil:
+	case !opened.IsZero(): // the director of the first group sends all incidents
+		outdated, known = d.ServedElsewhere(ctx, "", opened)
+		return outdated && t.pager.Load().Retract(e), known
+	case e.Kind == sink.Verdict, e.Kind == sink.Health:
+		return d.ServedElsewhere(ctx, e.Service, e.Time)
 	}
-	return d.ServedElsewhere(ctx, decidingService(e), e.Time)
-}
-
-// decidingService returns the service whose active director sends an event; "" for the first group. The director of that group sends all
-// incidents, including those of services that another one serves.
-func decidingService(e *notify.Event) string {
-	if e.Kind == sink.Incident {
-		return ""
-	}
-	return e.Service
-}
-
-// judgesSite reports whether an event describes the site as this director sees it, and not the director itself.
-func judgesSite(e *notify.Event) bool {
-	if e.Kind == sink.Incident {
-		return e.State != notify.Resolved
-	}
-	return e.Kind == sink.Verdict || e.Kind == sink.Health
+	return false, true
 }
 
 // mustSend implements Tell of [notify.Options].
@@ -126,9 +143,6 @@ func (t *Notifications) mustSend(ctx context.Context, e *notify.Event) bool {
 
 // seenByAll reports whether all directors see an event, and not only this one.
 func seenByAll(e *notify.Event) bool {
-	if e.Kind == sink.Incident { // its tracker has chosen the sender
-		return false
-	}
 	return e.Service != "" || e.Server != "" || e.Kind == sink.Gossip
 }
 

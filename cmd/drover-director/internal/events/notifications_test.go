@@ -50,15 +50,6 @@ func TestSeenByAll(t *testing.T) {
 	}
 }
 
-// No other director sends the incident of a service in another group, so its director must not make the event outdated.
-func TestIncidentsFollowTheFirstGroup(t *testing.T) {
-	for kind, want := range map[string]string{sink.Incident: "", sink.Health: "web"} {
-		if got := decidingService(&notify.Event{Kind: kind, Service: "web"}); got != want {
-			t.Errorf("%s: got %q, want %q", kind, got, want)
-		}
-	}
-}
-
 // newStandalone returns the events of a standalone director that sends them to a webhook.
 func newStandalone(t *testing.T) (ev *Log, sinks *Notifications, got chan map[string]string) {
 	got = make(chan map[string]string, 100)

@@ -2,6 +2,7 @@ package incident
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -32,6 +33,11 @@ func hostsOf(c *api.Cluster) *hosts {
 func addressOf(m *api.Member) netip.Addr {
 	at, _ := netip.ParseAddrPort(m.Address) // a standalone director has none
 	return at.Addr()
+}
+
+func (h *hosts) alive(name string) bool {
+	m := h.members[name]
+	return m != nil && m.State == cluster.Alive.String()
 }
 
 // absent reports whether a node is unreachable, or was stopped.
@@ -72,21 +78,9 @@ func (h *hosts) onlyNode(address netip.Addr, role cluster.Role) (name string) {
 	return name
 }
 
-// sender returns the director that sends the messages: the one that is active for the first group, or otherwise the first live one.
-func sender(c *api.Cluster) string {
-	if len(c.Groups) == 0 {
-		return c.Node
-	}
-	if c.Groups[0].Active != "" {
-		return c.Groups[0].Active
-	}
-	first := c.Node
-	for i := range c.Members {
-		if m := &c.Members[i]; m.Role == cluster.Director.String() && m.State == cluster.Alive.String() {
-			first = min(first, m.Name)
-		}
-	}
-	return first
+// hasLostVoter reports whether a voter is missing whose incident has a key.
+func (h *hosts) hasLostVoter(key string) bool {
+	return slices.ContainsFunc(h.missing, func(m *api.Member) bool { return h.key(m.Name, netip.Addr{}) == key })
 }
 
 // isVacant reports whether the reporting director knows of no active one.

@@ -23,66 +23,59 @@ const (
 	maxSentence = 400
 )
 
-// message is an event about an incident.
-type message struct {
-	notify.Event
-	of *incident
-}
-
 var levels = map[problem.Severity]slog.Level{problem.Degraded: slog.LevelWarn, problem.Critical: slog.LevelError}
 
-// announce opens an incident, or reports that it is worse.
-func (in *incident) announce(now time.Time) message {
-	list := in.current()
+// describe writes the message of an open incident: its first problem, the causes, and then the other problems, including those that wait.
+func describe(in *incident, members []*entry, explained map[*entry][]*entry) {
+	var list []api.Problem
+	for _, e := range members {
+		list = append(append(list, e.Problem), e.others...)
+	}
+	for _, e := range members {
+		for _, x := range explained[e] {
+			if x.isOutage() || x.Severity != problem.Critical { // otherwise an outage has the same problem
+				list = append(list, x.Problem)
+			}
+		}
+	}
 	lead := list[0]
-	e := notify.Event{Time: now, Kind: sink.Incident, Key: in.key, State: notify.Worse, Level: levels[lead.Severity],
-		Service: lead.Service, Text: string(lead.Severity) + ": " + describe(list)}
+	byCause := func(a, b api.Problem) int { return causeOrder(&a) - causeOrder(&b) }
+	slices.SortStableFunc(list[1:], byCause)
+	in.Title, in.Service, in.Server = cmp.Or(in.Title, plaintext.Line(lead.Text, maxSentence)), lead.Service, ""
 	if len(list) == 1 {
-		e.Server = lead.Server
+		in.Server = lead.Server
 	}
-	if in.peak == "" {
-		e.State, in.opened, in.title = notify.Open, now, plaintext.Line(lead.Text, maxSentence)
-	}
-	if rank(lead.Severity) > rank(in.peak) {
-		in.peak = lead.Severity
-	}
-	in.messaged = now
-	return message{e, in}
+	text := sentences(list)
+	slices.SortStableFunc(list, byCause)
+	in.Text, in.HasCause = text+". Fix: "+fixes(list), list[0].IsCause()
 }
 
-// current returns the problems that have lasted: the most severe first, and among those the news, and causes before consequences.
-func (in *incident) current() []*entry {
-	list := slices.DeleteFunc(slices.Clone(in.entries), func(e *entry) bool {
-		known := e.present && e.reported != ""
-		return !known && !e.news()
-	})
-	slices.SortStableFunc(list, func(a, b *entry) int {
-		return cmp.Or(rank(b.Severity)-rank(a.Severity), rank(a.reported)-rank(b.reported))
-	})
-	return list
+func causeOrder(p *api.Problem) int {
+	if p.IsCause() {
+		return 0
+	}
+	return 1
 }
 
-// describe returns the first problems with their causes, and what to do.
-func describe(list []*entry) string {
-	var sentences, fixes []string
-	for _, e := range list[:min(len(list), maxListed)] {
-		sentences = append(sentences, plaintext.Line(verdict.Sentence(&e.Problem), maxSentence))
+func sentences(list []api.Problem) string {
+	var out []string
+	for i := range list[:min(len(list), maxListed)] {
+		out = append(out, plaintext.Line(verdict.Sentence(&list[i]), maxSentence))
 	}
 	if more := len(list) - maxListed; more > 0 {
-		sentences = append(sentences, fmt.Sprintf("and %d more", more))
+		out = append(out, fmt.Sprintf("and %d more", more))
 	}
-	for _, e := range list {
-		if fix := plaintext.Line(fixOf(&e.Problem), maxSentence); fix != "" && !slices.Contains(fixes, fix) {
-			fixes = append(fixes, fix)
+	return strings.Join(out, "; ")
+}
+
+func fixes(list []api.Problem) string {
+	var out []string
+	for i := 0; i < len(list) && len(out) < maxFixes; i++ {
+		if fix := plaintext.Line(fixOf(&list[i]), maxSentence); fix != "" && !slices.Contains(out, fix) {
+			out = append(out, fix)
 		}
-		if len(fixes) == maxFixes {
-			break
-		}
 	}
-	if len(fixes) == 0 {
-		fixes = append(fixes, "run drover status, and see docs/reference/problems.md for "+list[0].Code)
-	}
-	return strings.Join(sentences, "; ") + ". Fix: " + strings.Join(fixes, "; ")
+	return cmp.Or(strings.Join(out, "; "), "run drover status, and see docs/reference/problems.md for "+list[0].Code)
 }
 
 func fixOf(p *api.Problem) string {
@@ -92,8 +85,22 @@ func fixOf(p *api.Problem) string {
 	return verdict.FixOf(p)
 }
 
-// resolve ends an incident.
-func (in *incident) resolve(now time.Time) message {
-	return message{notify.Event{Time: now, Kind: sink.Incident, Key: in.key, State: notify.Resolved, Level: slog.LevelInfo,
-		Peak: levels[in.peak], Text: fmt.Sprintf("resolved after %s: %s", now.Sub(in.opened).Round(time.Second), in.title)}, in}
+// eventOf returns the latest message of an incident. Its Mark is a copy of the incident.
+func eventOf(in *incident, now time.Time) notify.Event {
+	e := notify.Event{Time: now, Kind: sink.Incident, Key: in.Key, Mark: *in}
+	if !in.IsOpen() {
+		why := ""
+		if in.Outcome != "" {
+			why = " (" + in.Outcome + ")"
+		}
+		e.State, e.Level, e.Peak = notify.Resolved, slog.LevelInfo, levels[in.Severity]
+		e.Text = fmt.Sprintf("resolved after %s%s: %s", max(0, in.Ended.Sub(in.Opened)).Round(time.Second), why, in.Title)
+		return e
+	}
+	e.State, e.Level, e.Text = notify.Open, levels[in.Severity], string(in.Severity)+": "+cmp.Or(in.Text, in.Title)
+	e.Service, e.Server = in.Service, in.Server
+	if in.Amended {
+		e.State = notify.Worse
+	}
+	return e
 }

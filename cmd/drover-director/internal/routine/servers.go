@@ -15,6 +15,9 @@ type Server struct {
 	Services []string
 	Drained  bool // by an operator or its agent, or by weight 0
 	ByAgent  bool // its agent has requested a drain
+	Member   bool // it has joined a pool, and is not listed
+	// Undo has what would end its drain, by service.
+	Undo map[string]string
 }
 
 // Servers has the real servers that do not serve, by name.
@@ -40,7 +43,22 @@ func (s Servers) Add(svc *api.Service) {
 		if d.Drain != nil && !byOperator {
 			x.ByAgent = true
 		}
+		x.Member = x.Member || !d.Listed
+		if condition == api.Withdrawn {
+			x.addUndo(svc.Name, d)
+		}
 	}
+}
+
+func (s *Server) addUndo(service string, d *api.Server) {
+	i := slices.IndexFunc(d.Reasons, func(r api.Reason) bool { return r.Source == "specification" || r.Source == "agent" })
+	if i < 0 {
+		return
+	}
+	if s.Undo == nil {
+		s.Undo = make(map[string]string)
+	}
+	s.Undo[service] = d.Reasons[i].Change
 }
 
 // End is called after the last service.

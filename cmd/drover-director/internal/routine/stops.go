@@ -17,6 +17,8 @@ const (
 	returnGrace = 30 * time.Second
 	// startGrace is how long the problems of a new process are expected, if it has replaced the previous one between two observations.
 	startGrace = 15 * time.Second
+	// A daemon keeps restarting if it has started maxStarts times within startWindow, until it has run for MaxAbsence.
+	maxStarts, startWindow = 4, 10 * time.Minute
 )
 
 // Node is a member of the cluster.
@@ -30,6 +32,8 @@ type history struct {
 	Node
 	until time.Time // of the absence that is expected; zero if none is
 	back  time.Time // since when it runs again; zero while it is stopped
+	// starts has the last times at which a new process was seen, at most maxStarts.
+	starts []time.Time
 }
 
 // Stops remembers the nodes that have announced a stop. The zero value is ready for use, also by several goroutines.
@@ -57,6 +61,9 @@ func (s *Stops) Observe(nodes []Node, now time.Time) {
 
 func (h *history) observe(n Node, now time.Time) {
 	replaced := n.Start != h.Start
+	if replaced && h.Start != 0 && n.State == cluster.Alive {
+		h.starts = append(h.starts[max(0, len(h.starts)-maxStarts+1):], now)
+	}
 	h.Node = n
 	switch {
 	case n.State == cluster.Left:
@@ -79,7 +86,17 @@ func (h *history) observe(n Node, now time.Time) {
 }
 
 // expected reports whether problems of the node follow from its announced stop.
-func (h *history) expected(now time.Time) bool { return h != nil && now.Before(h.until) }
+func (h *history) expected(now time.Time) bool {
+	return h != nil && now.Before(h.until) && !h.keepsRestarting(now)
+}
+
+func (h *history) keepsRestarting(now time.Time) bool {
+	if len(h.starts) < maxStarts {
+		return false
+	}
+	last := h.starts[maxStarts-1]
+	return last.Sub(h.starts[0]) <= startWindow && now.Sub(last) < MaxAbsence
+}
 
 // Settle ends the grace period of the nodes that are back, once the site has no problems: their next one is a failure.
 func (s *Stops) Settle() {

@@ -165,6 +165,7 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 	if s.o.Notifications != nil {
 		c.Notify, c.Hooks = s.o.Notifications.Sinks(), s.hooks()
 	}
+	c.Incidents = s.Incidents()
 	c.UsedPorts = clientwatch.UsedPorts(s.director.Node)
 	c.Reported, c.MaintenancePersists = s.reported(), s.director.MaintenancePersists()
 	for i := range c.Members {

@@ -1,6 +1,7 @@
 package siteview
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"sync"
@@ -29,6 +30,13 @@ func (w *plannedWork) setSpec(full *spec.Spec) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.spec, w.services = full, nil
+}
+
+// fullSpec returns the specification with the members of pools. It must not be modified.
+func (w *plannedWork) fullSpec() *spec.Spec {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return cmp.Or(w.spec, new(spec.Spec))
 }
 
 // observe reads which nodes have announced a stop.

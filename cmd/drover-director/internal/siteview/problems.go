@@ -18,6 +18,8 @@ const (
 	problemsInterval    = 2 * time.Second
 	problemsPerService  = 5 * time.Millisecond
 	maxProblemsInterval = 10 * time.Second
+	// sinkGrace is how long a sink may fail before the other directors show that.
+	sinkGrace = 5 * time.Minute
 )
 
 // shareProblems reports the problems that only this director can see to the others, until ctx ends.
@@ -47,8 +49,25 @@ func (s *Reader) ownProblems(ctx context.Context) []problem.Problem {
 			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name})}
 	}
 	out := append(verdict.OfDirector(name, verdict.LocalOf(st), s.hooks()), s.faults()...)
+	out = append(out, s.failingSinks()...)
 	if s.o.Unfenced {
 		out = append(out, problem.Remark.New(problem.Details{Text: name + ": the lease is enforced by " + s.o.Fencing}))
+	}
+	return out
+}
+
+// failingSinks returns a notice for each sink that has failed for sinkGrace.
+func (s *Reader) failingSinks() (out []problem.Problem) {
+	if s.o.Notifications == nil {
+		return nil
+	}
+	name := s.director.Settings.Name
+	for _, n := range s.o.Notifications.Sinks() {
+		if !n.Failing.IsZero() && time.Since(n.Failing) >= sinkGrace {
+			out = append(out, problem.Remark.New(problem.Details{Subject: n.Name, Since: n.Failing.UTC().Truncate(time.Second),
+				Text: name + ": notifications to " + n.Name + " are failing", Cause: n.Error,
+				Fix: "repair the sink, and run drover notify test on " + name}))
+		}
 	}
 	return out
 }

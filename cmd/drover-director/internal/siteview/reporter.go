@@ -13,26 +13,24 @@ import (
 
 // reporter turns the surveys of a [Watcher] into events.
 type reporter struct {
-	site      *Reader
-	events    *events.Log
-	watch     verdictWatch
-	moves     takeovers
-	incidents *incident.Tracker
-	store     *incident.Store
+	site   *Reader
+	events *events.Log
+	watch  verdictWatch
+	moves  takeovers
 }
 
-func newReporter(site *Reader, log *events.Log, store *incident.Store) *reporter {
+func newReporter(site *Reader, log *events.Log) *reporter {
 	planned := func(group string) bool {
 		role, _, _ := site.director.Roles.Of(group)
 		return role.Planned
 	}
-	return &reporter{site: site, events: log, store: store, incidents: store.Load(time.Now()), watch: verdictWatch{reported: api.Healthy},
+	return &reporter{site: site, events: log, watch: verdictWatch{reported: api.Healthy},
 		moves: takeovers{holders: make(map[string]string), planned: planned}}
 }
 
 // report adds the events for a survey of a site with a number of real servers, of which out do not serve. It returns the time until the
 // next one.
-func (r *reporter) report(site *verdict.Site, servers int, out routine.Servers) (pause time.Duration) {
+func (r *reporter) report(site *verdict.Site, servers int, out routine.Servers, services incident.Services) (pause time.Duration) {
 	v, c := new(verdict.Of(site)), site.Cluster
 	r.site.planned.observe(r.site.director.Node, site.Now)
 	work := routine.Work{Stops: &r.site.planned.stops, Cluster: c, Servers: out, Now: site.Now}
@@ -53,23 +51,10 @@ func (r *reporter) report(site *verdict.Site, servers int, out routine.Servers) 
 			r.events.Put(x, e.sends)
 		}
 	}
-	starting := e.starting && !r.watch.settled
-	r.reportIncidents(&incident.Site{Time: site.Now, Interval: usualPause(servers), Starting: starting || v.State == api.Undetermined,
-		Cluster: c, Problems: slices.Concat(v.Problems, r.moves.problems(site.Now)), Servers: out, Planned: work.Explains})
-	if r.moves.pending || overdue || r.incidents.Pending() {
+	starting := (e.starting && !r.watch.settled) || v.State == api.Undetermined
+	pending := r.site.evaluateIncidents(&work, services, slices.Concat(v.Problems, r.moves.problems(site.Now)), starting)
+	if r.moves.pending || overdue || pending {
 		return verdictInterval
 	}
 	return r.watch.pause(v, servers)
-}
-
-func (r *reporter) reportIncidents(s *incident.Site) {
-	messages, changed := r.incidents.Step(s)
-	if sinks := r.site.o.Notifications; sinks != nil {
-		for _, m := range messages {
-			sinks.Incident(m)
-		}
-	}
-	if changed || len(messages) > 0 {
-		r.store.Save(r.incidents)
-	}
 }

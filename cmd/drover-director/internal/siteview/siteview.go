@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/hostfiles"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/incident"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
@@ -32,6 +33,7 @@ type Options struct {
 	CheckMark     uint32                                             // the first firewall mark of the services that health checks use
 	Health        *health.Engine
 	Notifications *events.Notifications // nil for none
+	Pager         *incident.Pager       // nil for none, unless a [Watcher] runs
 	Clients       *clientwatch.Monitor  // nil for none
 	Files         *hostfiles.Sharer
 	Tickets       *keyshare.Director

@@ -100,18 +100,19 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer sharing.Wait()
 	sharing.Go(func() { w.site.shareProblems(ctx, w.log) })
 	sharing.Go(func() { hostwatch.Run(ctx, w.site.director.Node, w.log, w.site.doctorSubject) })
-	store := incident.NewStore(w.events.DataDir(), w.log)
-	go store.Run(ctx) // a stalled disk must not delay the shutdown
-	r := newReporter(w.site, w.events, store)
+	r := newReporter(w.site, w.events)
 	schedule := surveySchedule{listings: w.listings, hurry: w.events.RoleChanged()}
 	for pause := verdictInterval; ; {
 		listing := schedule.await(ctx, pause)
 		if ctx.Err() != nil {
 			return
 		}
-		out := make(routine.Servers)
-		if site, servers, err := w.site.scheduledSurvey(ctx, listing, out); err == nil {
-			pause = r.report(site, servers, out)
+		out, services := make(routine.Servers), make(incident.Services)
+		site, servers, err := w.site.scheduledSurvey(ctx, listing, out, services)
+		if err == nil {
+			pause = r.report(site, servers, out, services)
+		} else if ctx.Err() == nil {
+			w.site.o.Pager.Stall()
 		}
 	}
 }

@@ -113,7 +113,10 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	current := atomic.Pointer[realserver.Config]{}
 	current.Store(cfg)
 	helpers.Go(app.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
-	drain := sync.OnceFunc(func() { m.drain(helpersCtx, current.Load(), a.VIPs()) })
+	drain := sync.OnceFunc(func() {
+		announceReboot(helpersCtx, m.node, o.Log)
+		m.drain(helpersCtx, current.Load(), a.VIPs())
+	})
 	helpers.Go(func() {
 		drainBeforeShutdown(helpersCtx, dir, func() {
 			a.KeepAtStop()

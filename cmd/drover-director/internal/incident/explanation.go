@@ -1,0 +1,163 @@
+package incident
+
+import (
+	"slices"
+
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+// maxUnindexed limits the problems without a service or pool among which an explanation is sought.
+const maxUnindexed = 100
+
+// reported has the problems that a message covers, to find the one that explains another.
+type reported struct {
+	byObject  map[string][]*entry // outages, and the last failed real server, by their services, pools and VIPs
+	unindexed []*entry            // outages of VIPs, causes, and problems of nodes
+	hosts     *hosts
+}
+
+func newReported(h *hosts) *reported { return &reported{byObject: make(map[string][]*entry), hosts: h} }
+
+// objects returns the keys of the services, the pool and the VIP that a problem affects.
+func (f *finding) objects() (out []string) {
+	for _, name := range f.services {
+		out = append(out, "service/"+name)
+	}
+	if f.VIP != "" {
+		out = append(out, "vip/"+f.VIP)
+	}
+	if object := objectOf(&f.Problem); object != "" {
+		out = append(out, object)
+	}
+	return out
+}
+
+func (r *reported) add(x *entry) {
+	for _, object := range x.objects() {
+		list := r.byObject[object]
+		if x.isServer() {
+			list = slices.DeleteFunc(list, (*entry).isServer)
+		}
+		r.byObject[object] = append(list, x)
+	}
+	if !x.isServer() {
+		r.unindexed = append(r.unindexed[max(0, len(r.unindexed)-maxUnindexed):], x)
+	}
+}
+
+// explanation returns the reported problem that makes a message about e needless, an outage if possible; nil if there is none.
+func (r *reported) explanation(e *entry) (found *entry) {
+	var candidates []*entry
+	for _, object := range e.objects() {
+		candidates = append(candidates, r.byObject[object]...)
+	}
+	for _, x := range append(candidates, r.unindexed...) {
+		switch {
+		case x == e:
+		case x.isOutage() && e.isOutage():
+			if x.includesOutage(e) {
+				return x
+			}
+		case x.isOutage():
+			if !e.first.After(x.last) && x.outageExplains(e, r.hosts) {
+				return x
+			}
+		case !e.isOutage() && x.lesserExplains(e):
+			found = x
+		}
+	}
+	return found
+}
+
+// beganWith reports whether two problems have begun close enough to have one cause.
+func (e *entry) beganWith(x *entry) bool { return e.first.Sub(x.first).Abs() <= togetherTime }
+
+// includesOutage reports whether the clients that fail in another outage are among those of this one.
+func (e *entry) includesOutage(other *entry) bool {
+	switch {
+	case e.loss.total && e.loss.object == other.loss.object:
+		return !other.loss.total
+	case !e.present:
+		return false
+	case e.loss == loss{"vip/" + other.VIP, true}:
+		return !other.has(problem.ServiceDown)
+	case other.loss.total || !e.beganWith(other):
+		return false
+	}
+	return e.mayCause(&other.finding) || other.mayCause(&e.finding)
+}
+
+// outageExplains reports whether a lesser problem is a cause, a part or a consequence of an outage.
+func (e *entry) outageExplains(lesser *entry, h *hosts) bool {
+	shared, together := e.sharesObject(&lesser.finding), e.beganWith(lesser)
+	ofDirectors := together && e.has(problem.VIPDown, problem.PortDown, problem.NoListeners, problem.TwoActive)
+	switch {
+	case lesser.overdue:
+		return false
+	case lesser.isServer() && shared:
+		return together || e.has(problem.ServiceDown, problem.PoolDown)
+	case lesser.isServer():
+		onLostHost := ofDirectors && h.hasLostVoter(lesser.key)
+		return onLostHost || (together && e.causesFailureOf(lesser))
+	case lesser.subject == "" && shared:
+		return true
+	case lesser.concernsElection():
+		return ofDirectors
+	}
+	return together && lesser.mayCause(&e.finding)
+}
+
+// concernsElection reports whether a lesser problem can be why a VIP has no working director.
+func (f *finding) concernsElection() bool {
+	return f.Is(problem.StandbyUnavailable, problem.TrackerFails, problem.DistributorDown, problem.QuorumAtRisk, problem.FailoverAtRisk,
+		problem.NoActive, problem.WithoutMajority)
+}
+
+// lesserExplains reports whether a lesser problem can be the cause of another one.
+func (e *entry) lesserExplains(other *entry) bool {
+	switch {
+	case other.overdue:
+		return false
+	case e.isServer() && other.Is(problem.NoRedundancy):
+		return e.sharesObject(&other.finding)
+	case !e.beganWith(other):
+		return false
+	case other.subject != "":
+		return e.causesFailureOf(other)
+	case e.concernsElection():
+		return other.Is(ofVIPs...)
+	case e.subject == "", e.isServer():
+		return e.sharesObject(&other.finding)
+	}
+	return e.mayCause(&other.finding)
+}
+
+// mayCause reports whether f is a cause that can affect the service, pool or VIP of another problem.
+func (f *finding) mayCause(other *finding) bool {
+	switch {
+	case !f.IsCause():
+		return false
+	case f.OfCertificate():
+		return other.has(problem.ClientsFailing)
+	case f.Is(problem.Storage, problem.NameConflict, problem.VIPStatic):
+		return other.has(ofVIPs...)
+	}
+	return (f.Service == "" && f.Pool == "") || f.sharesObject(other)
+}
+
+// causesFailureOf reports whether f can be why a real server or a node has failed.
+func (f *finding) causesFailureOf(other *entry) bool {
+	switch {
+	case !f.IsCause():
+		return false
+	case other.isServer():
+		return f.Node == other.subject || f.sharesObject(&other.finding)
+	}
+	return other.Is(ofNodes...) && other.Node == f.Node
+}
+
+// sharesObject reports whether two problems are about the same service or pool, or about the same VIP unless their services differ.
+func (f *finding) sharesObject(other *finding) bool {
+	mine, theirs := objectOf(&f.Problem), objectOf(&other.Problem)
+	return slices.Contains(f.objects(), theirs) || slices.Contains(other.objects(), mine)
+}
