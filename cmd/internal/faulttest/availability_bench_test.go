@@ -10,6 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/faulttest/regression"
 )
 
 var (
@@ -80,6 +82,7 @@ func measureRow(t *testing.T, row event, number uint64, events []event) {
 	if row.needsMajority && *system == defaultDrover {
 		row.allowed = byDesign
 	}
+	median := regression.Median
 	switch {
 	case len(columns[0]) == 0:
 	case isAnycast(row.site):
@@ -89,11 +92,6 @@ func measureRow(t *testing.T, row event, number uint64, events []event) {
 		fmt.Printf("row|%s|%d|%s|%s|%.1f|%.0f|%.0f|%.0f|%.1f|%g|%t\n", *system, number, row.name, row.site, median(columns[0]),
 			median(columns[1]), median(columns[2]), median(columns[3]), median(columns[4]), cmp.Or(row.allowed, time.Second).Seconds(), row.routine)
 	}
-}
-
-func median(list []float64) float64 {
-	slices.Sort(list)
-	return (list[len(list)/2] + list[(len(list)-1)/2]) / 2
 }
 
 func measureEvent(t *testing.T, e event, seed uint64) impact {

@@ -239,6 +239,14 @@ func (s *site) checkServers(ctx context.Context) error {
 	if isAnycast(s.kind) {
 		return s.checkAnycast(ctx)
 	}
+	if err := s.findRoles(); err != nil || floats(s.kind) {
+		return err
+	}
+	return s.checkWeights(ctx, s.active)
+}
+
+// findRoles records the active director and a standby. It returns an error unless exactly one holds the VIP.
+func (s *site) findRoles() error {
 	replied := s.watches[vip].state().replied
 	if len(replied) != 1 {
 		return fmt.Errorf("%v answer for the VIP", replied)
@@ -249,10 +257,7 @@ func (s *site) checkServers(ctx context.Context) error {
 			s.standby = h
 		}
 	}
-	if floats(s.kind) {
-		return nil
-	}
-	return s.checkWeights(ctx, s.active)
+	return nil
 }
 
 func (s *site) checkWeights(ctx context.Context, h *host) error {

@@ -1,0 +1,119 @@
+//go:build kernel && bench
+
+package faulttest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/drover-lb/drover/cmd/internal/daemontest"
+	"github.com/drover-lb/drover/cmd/internal/faulttest/regression"
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/sysmon"
+)
+
+const (
+	// pagedOutage is the shortest outage that must raise an alert.
+	pagedOutage = 25 * time.Second
+	// alertDeadline is how long after the beginning of an outage its alert may arrive.
+	alertDeadline = time.Minute
+
+	// alertmanagerConfig notifies at once about each new alert.
+	alertmanagerConfig = `route: {receiver: pager, group_by: ["..."], group_wait: 0s, group_interval: 5s}
+receivers: [{name: pager, webhook_configs: [{url: "http://127.0.0.1:9094/", send_resolved: true}]}]
+`
+)
+
+// manualScript matches the script for Alertmanager in a release's manual, and the sink in its comment.
+var manualScript = regexp.MustCompile("(?s)### Alertmanager\n.*?```sh\n(#!/bin/sh\n# notify: \\[([^\n]*)\\]\n.*?)```")
+
+// alertmanager is the real program, with a receiver that records when it would wake a person.
+type alertmanager struct {
+	c    *cluster
+	sink mapping // for the directors
+
+	mu     sync.Mutex      // guards alerts
+	alerts []time.Duration // the times of the notifications about firing alerts
+}
+
+// startAlertmanager runs it on the observer, for the script in the manual of a release, which it adds to files. It returns nil if that
+// release has no such script.
+func startAlertmanager(c *cluster, release string, files map[string]string) *alertmanager {
+	manual, _ := os.ReadFile(filepath.Join(release, "monitoring.md")) // early releases lack it
+	found := manualScript.FindSubmatch(manual)
+	if found == nil {
+		fmt.Printf("compare: omitted: alerts, because the manual in %s has no script for Alertmanager\n", release)
+		return nil
+	}
+	a, dir, observer := &alertmanager{c: c}, c.t.TempDir(), c.world.Machine("observer")
+	files["drover-alertmanager"] = string(found[1])
+	c.must(os.WriteFile(dir+"/drover-alertmanager", found[1], 0o755))
+	c.must(yaml.Unmarshal(found[2], &a.sink))
+	url := fmt.Sprintf("http://%s:9093", observer.Host.Interfaces[0].Addresses[0].Addr())
+	a.sink["script"], a.sink["user"] = []string{dir + "/drover-alertmanager", url}, "root"
+
+	receiver := &http.Server{Handler: a}
+	c.t.Cleanup(func() { _ = receiver.Close() })
+	c.must(observer.Do(func() error {
+		l, err := net.Listen("tcp4", "127.0.0.1:9094")
+		if err == nil {
+			go func() { _ = receiver.Serve(l) }()
+		}
+		return err
+	}))
+	filetest.Write(c.t, dir+"/alertmanager.yml", alertmanagerConfig)
+	cmd := exec.Command("prometheus-alertmanager", "--config.file", dir+"/alertmanager.yml", "--storage.path", dir,
+		"--web.listen-address", ":9093", "--cluster.listen-address", "")
+	daemontest.Start(c.t, cmd, observer.Start)
+	c.await("Alertmanager", func(ctx context.Context) error {
+		probe := exec.CommandContext(ctx, "curl", "-fs", "-o", "/dev/null", url+"/-/ready")
+		return errors.Join(observer.Start(probe), probe.Wait())
+	})
+	sysmon.Calm(cmd.Process.Pid)
+	return a
+}
+
+func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	var notification struct {
+		Status                          string
+		CommonLabels, CommonAnnotations map[string]string
+	}
+	err := json.NewDecoder(r.Body).Decode(&notification)
+	a.c.log.logf("pager", "%+v (error: %v)", notification, err)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if notification.Status == "firing" {
+		a.alerts = append(a.alerts, a.c.log.now())
+	}
+}
+
+// measure adds the alerts to the result of a workload, whose new clients have had these outages.
+func (a *alertmanager) measure(r result, w *workload, outages []span) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r[regression.SilentOutages], r[regression.FalseAlerts] = 0, 0
+	for _, outage := range outages {
+		concerns := func(at time.Duration) bool { return at >= outage.begin && at <= outage.begin+alertDeadline }
+		if outage.end-outage.begin >= pagedOutage && !slices.ContainsFunc(a.alerts, concerns) {
+			r[regression.SilentOutages]++
+		}
+	}
+	for _, at := range a.alerts {
+		if w.cell.routine || at < w.began {
+			r[regression.FalseAlerts]++
+		}
+	}
+}
