@@ -26,7 +26,7 @@ jobs:
     uses: ./.github/workflows/targets.yaml
     with:
       list: release-list
-      minutes: 90
+      minutes: 150
   release:
     needs: [test, release-check]
     permissions:

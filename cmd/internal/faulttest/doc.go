@@ -49,7 +49,8 @@
 // measures single events with such tables and the default lease.
 //
 // "make soak-events" checks the outage and the verdict for each row of a table of events, and "make bench-availability" compares the same
-// rows with keepalived (CONTRIBUTING.md#the-table-of-events).
+// rows with keepalived (CONTRIBUTING.md#the-table-of-events). "make soak-compare" plays these and other events beside the previous release
+// (CONTRIBUTING.md#the-comparison-of-releases); its files begin with compare.
 //
 // All hosts share one kernel and its clock. A reboot therefore empties /run and changes the boot ID, but does not reset CLOCK_BOOTTIME.
 package faulttest
