@@ -122,7 +122,12 @@ func runExamples(t *testing.T, labs []string) {
 }
 
 // realClockLabs need something that the kernel with a virtual clock lacks.
-var realClockLabs = []string{}
+var realClockLabs = []string{
+	"direct-return", // the queueing discipline tbf
+	"doctor",        // bonds
+	"every-kind",    // the persistence engine for SIP
+	"tunnels",       // the queueing discipline prio
+}
 
 // useVirtualClock selects the kernel with a virtual clock, if the make target has one.
 func useVirtualClock(cmd *exec.Cmd, lab string) {

@@ -53,6 +53,7 @@ scenario:
   - start: client/chat
   - until:
       - run: {host: d1, command: [drover, list], output: '10.0.0.11:7 +Route +1 +2 '}
+  - wait: 500ms # without checks, a listener only counts once the agent has seen it, and it looks every 100 ms
 
   - run: {host: app1, command: [sh, -c, "kill -KILL $(cat listener)"]}
   - stop: app2/echo
