@@ -49,9 +49,10 @@ func (c *cell) has(sc scope) bool {
 
 // needsWholeSite reports whether other cells would be disturbed in the same run, or could be mistaken for this one by the pager.
 func (c *cell) needsWholeSite() bool {
-	isSequence := len(c.steps) > 1
-	sharesHosts := c.has(hostScope) && !c.site.hasExtraHosts()
-	return c.has(siteScope) || sharesHosts || floats(c.site.kind) || (isSequence && c.site.paged)
+	isPagedSequence := len(c.steps) > 1 && c.site.paged
+	failsSharedHost := c.has(hostScope) && !c.site.hasExtraHosts()
+	movesVIP := c.has(siteScope) || floats(c.site.kind)
+	return movesVIP || failsSharedHost || isPagedSequence
 }
 
 // duration returns the time from the first step to the end of the clients, if no step takes time itself.

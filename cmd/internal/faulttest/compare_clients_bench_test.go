@@ -232,7 +232,8 @@ func (v *visitors) keepSession(ctx context.Context, u *user, conn *clientConn, f
 			v.lose(ctx, regression.ErrorDelay, began, err)
 		default:
 			v.mu.Lock()
-			u.split = u.split || (ofNewConnections != "" && ofNewConnections != server && u.server != server)
+			differedBefore := ofNewConnections != "" && ofNewConnections != server
+			u.split = u.split || (differedBefore && u.server != server)
 			v.mu.Unlock()
 		}
 	}
