@@ -205,7 +205,8 @@ func TestFaults(t *testing.T) {
 		{goodDirector, func(f *Facts) { eth0(f).ARP = false },
 			"arp-off: ARP is disabled on interface eth0: this director does not answer for 10.0.0.100, and cannot find real servers there. Fix: ip link set dev eth0 arp on"},
 		{goodDirector, func(f *Facts) { eth0(f).Parent, f.link("eth1").LRO = 3, true },
-			"lro: large receive offload is enabled on interface eth1: it merges packets into ones that are too large to be forwarded, so uploads are slow or stall. Fix: ethtool -K eth1 lro off  # until the next boot"},
+			"lro: large receive offload is enabled on interface eth1: it merges packets into ones that are too large to be forwarded, " +
+				"so uploads are slow or stall. Fix: ethtool -K eth1 lro off  # until the next boot"},
 		{goodDirector, func(f *Facts) { f.Files[0].Mode = 0o644 },
 			"file-mode: /etc/drover/cluster.key, the key of the cluster, has mode 0644: anyone who can read it controls the cluster. Fix: chmod 0600 /etc/drover/cluster.key"},
 		{goodDirector, func(f *Facts) { f.Servers[0].Gateway = must(netip.ParseAddr("10.0.0.1")) },

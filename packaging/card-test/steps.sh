@@ -82,7 +82,7 @@ has_merged() { grep -qE 'length ([2-9][0-9]{3}|[0-9]{5})' out.log; }
 # The client keeps sending to a frozen director whose lease has ended.
 fence() {
   captures=()
-  trap 'kill "${captures[@]}" || true; resume_upload; ip -n client neighbour flush to $WEB4 nud all; signal d1 director CONT' EXIT
+  trap 'kill "${captures[@]}" 2>&- || true; resume_upload; ip -n client neighbour flush to $WEB4 nud all; signal d1 director CONT' EXIT
   ip -n client neighbour replace $WEB4 lladdr "$(mac_of 5)" dev eth0
   begin_upload $LOW4 $WEB4
   signal d1 director STOP
