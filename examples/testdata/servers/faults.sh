@@ -20,8 +20,8 @@ for service in mysql sip-udp; do await sh -c "DROVER_DIRECTOR=/run/d6.sock drove
 
 step "a full FTP server, and a PgBouncer that requires TLS"
 start s1 ftp bash programs.sh serve ftp; start s1 pgbouncer bash programs.sh serve pgbouncer
-await sh -c 'socat -T 5 -u TCP:10.0.0.11:21 - | grep ^220'
-socat -u TCP:10.0.0.11:21,forever /dev/null & # occupies the only place
+socat -u TCP:10.0.0.11:21,forever CREATE:greeting & holder=$! # occupies the only place
+await grep ^220 greeting
 await sh -c 'socat -T 5 -u TCP:10.0.0.11:21 - | grep ^421'
 cp site.yaml without.yaml
 sed -n '/^  - name: postgresql$/,/expect:/p' without.yaml | sed -n '/^    checks:/,$p' >check-pgbouncer
@@ -29,7 +29,7 @@ add ftp ftp "address: $VIP" 'port: 21' 'real_servers: [{name: s1, address: 10.0.
 add pgbouncer pgbouncer "address: $VIP" 'port: 6432' 'real_servers: [{name: s1, address: 10.0.0.11}]'
 await ask apply -f site.yaml
 for service in ftp pgbouncer; do await sh -c "DROVER_DIRECTOR=/run/d6.sock drover checks | grep -E '^$service +s1 +up '"; done
-mv without.yaml site.yaml; must ask apply --force -f site.yaml
+kill $holder; mv without.yaml site.yaml; must ask apply --force -f site.yaml
 
 step a former primary returns
 kill -KILL "$(<s1-primary.pid)"

@@ -17,8 +17,8 @@ all() { [ "$(ask service list | grep -cE "^  $1 +\S+ +($2) ")" = "$services" ]; 
 requests() { for pool in $pools; do must timeout 40 bash programs.sh request "$pool" $VIP; done; }
 lines() { { cat "$1-$2.log"; on "$1" bash programs.sh logged "$2"; } | wc -l; }
 
-# acked ADDRESS prints the server's port, the client's address and the acknowledged bytes of each session.
-acked() { ss -HtniO state established dst "$1" | sed -E 's/^\S+ +\S+ +(\S+) +\S+:([0-9]+)\s.*bytes_acked:([0-9]+).*/\2 \1 \3/' | sort; }
+# acked ADDRESS prints the server's port, the client's address and the acknowledged bytes of each session, but not of the gateways' connections to the store.
+acked() { ss -HtniO state established dst "$1" dport lt :32768 | sed -E 's/^\S+ +\S+ +(\S+) +\S+:([0-9]+)\s.*bytes_acked:([0-9]+).*/\2 \1 \3/' | sort; }
 opened() { acked "$1" >"sessions-$1"; cat "sessions-$1"; [ "$(wc -l <"sessions-$1")" = "$tcp_services" ]; }
 # advanced ADDRESS prints the ports of the original sessions that have sent data since the file before-ADDRESS.
 advanced() { acked "$1" | join "before-$1" - | join "sessions-$1" - | awk '$2 == $6 && $7 > $5 { print $1 }'; }

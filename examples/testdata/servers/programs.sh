@@ -25,7 +25,7 @@ prepare() {
   useradd -m -d /run/guest guest; echo guest:secret | chpasswd
   echo "CREATE USER IF NOT EXISTS guest, 'check'@'10.0.0.%';" >/run/init.sql
   echo "listen=$(ip -4 -br address show eth0 | grep -o '10[.0-9]*')" >>/etc/kamailio/kamailio-local.cfg
-  printf '%s\n' 'NFSV4 { Graceless = true; }' \
+  printf '%s\n' 'NFSV4 { Graceless = true; }' 'MEM { Inode_Size = 4096; }' \
     'EXPORT { Export_Id = 1; Path = /files; Pseudo = /files; Access_Type = RW; Squash = none; FSAL { Name = MEM; } }' >>/etc/ganesha/ganesha.conf
   install -d -m 777 /run/files /run/samba /run/ganesha; printf '%s\n' '[files]' 'path = /run/files' 'guest ok = yes' 'read only = no' >>/etc/samba/smb.conf
   printf '%s\n' '{' 'skip_install_trust' 'auto_https disable_redirects' '}' 'https://site {' 'bind 10.0.0.100' 'tls internal' 'respond ok' '}' >/run/Caddyfile
@@ -62,7 +62,9 @@ serve() {
   s3) AWS_ACCESS_KEY_ID=guest AWS_SECRET_ACCESS_KEY=secret exec "$WEED" -logtostderr s3 -filer=10.0.0.2:8888 -ip.bind=0.0.0.0 -localSocket=/run/s3.sock ;;
   nfs) exec ganesha.nfsd -F -L STDOUT -p /run/ganesha/pid ;;
   smb) exec smbd -F --no-process-group --debug-stdout ;;
-  ftp) mkdir /run/empty; exec vsftpd /dev/null -olisten=YES -oanonymous_enable=YES -omax_clients=1 -osecure_chroot_dir=/run/empty -oseccomp_sandbox=NO ;;
+  ftp) mkdir /run/empty
+    printf '%s\n' listen=YES ftp_username=daemon max_clients=1 secure_chroot_dir=/run/empty seccomp_sandbox=NO >/run/vsftpd.conf
+    exec vsftpd /run/vsftpd.conf ;;
   pgbouncer) # it rejects the check, which does not use TLS
     install -o postgres /etc/ssl/private/ssl-cert-snakeoil.key /run/pgbouncer.key
     printf '%s\n' '[databases]' '* =' '[pgbouncer]' 'listen_addr = *' 'unix_socket_dir =' 'client_tls_sslmode = require' \
