@@ -968,7 +968,7 @@ func (a *Agent) conclude() time.Duration {
 	return again
 }
 
-// KeepAtStop makes the agent keep its VIPs and settings when it stops, whatever its configuration says. During a shutdown of the host,
+// KeepAtStop makes the agent keep its VIPs and settings when it stops, regardless of its configuration. During a shutdown of the host,
 // programs that stop later need the VIPs to close their connections. It is safe for concurrent use.
 func (a *Agent) KeepAtStop() { a.keeps.Store(true) }
 

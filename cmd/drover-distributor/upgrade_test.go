@@ -331,7 +331,7 @@ func TestReplacedProcessEndsAfterTheDrain(t *testing.T) {
 	polltest.Until(t, "the session is closed", func() bool { return !echoes(session) })
 }
 
-// runs reports whether a process exists and is no zombie.
+// runs reports whether a process exists and is not a zombie.
 func runs(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !strings.Contains(string(stat), ") Z ")

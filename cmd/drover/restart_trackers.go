@@ -37,7 +37,7 @@ func failingTrackers(st *api.Cluster, group string, directors ...string) string 
 	return strings.Join(texts, ", and ")
 }
 
-// trackerRisk returns an error if a restart would offer a lease to worse standbys only. Keeping the lease is no alternative, because the
+// trackerRisk returns an error if a restart would offer a lease to worse standbys only. Keeping the lease would not help, because the
 // next process must wait until it has expired.
 func trackerRisk(st *api.Cluster) error {
 	for _, g := range heldGroups(st) {

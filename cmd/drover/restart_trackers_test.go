@@ -29,7 +29,8 @@ func TestRestartFollowsTrackers(t *testing.T) {
 			st.Members = append(st.Members, api.Member{Name: director, Role: "director", State: "alive"})
 		}
 		for _, group := range []string{"a", "b"} {
-			st.Groups = append(st.Groups, api.Group{Name: group, Active: "d1", VIPs: []string{"192.0.2.10"}, Successors: strings.Fields(row.successors)})
+			st.Groups = append(st.Groups, api.Group{Name: group, Active: "d1", VIPs: []string{"192.0.2.10"},
+				Successors: strings.Fields(row.successors)})
 		}
 		if group, to, _ := nextHandover(st, map[string]map[string]error{}); group+" "+to != row.to {
 			t.Errorf("%s: hands %s to %q", name, group, to)

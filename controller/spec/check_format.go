@@ -81,15 +81,7 @@ func (c *Check) fields(tcp, timing bool) string {
 	if c.Mark != 0 {
 		add("mark", "%d", c.Mark)
 	}
-	if timing {
-		add("interval", "%s", duration(c.Interval))
-		add("fast_interval", "%s", duration(c.Fast))
-	}
-	add("timeout", "%s", duration(c.Timeout))
-	add("rise", "%d", c.Rise)
-	if timing {
-		add("fall", "%d", c.Fall)
-	}
+	out = append(out, c.times(timing)...)
 	text("selects_role", strconv.FormatBool(c.SelectsRole), "false")
 	switch c.Kind {
 	case CheckHTTP, CheckHTTPS:
@@ -148,4 +140,14 @@ func (c *Check) fields(tcp, timing bool) string {
 		}
 	}
 	return strings.Join(out, ", ")
+}
+
+// times returns the times and counts of a check. Without timing, it omits interval, fast_interval and fall.
+func (c *Check) times(timing bool) []string {
+	always := []string{"timeout: " + duration(c.Timeout), "rise: " + strconv.Itoa(c.Rise)}
+	if !timing {
+		return always
+	}
+	intervals := []string{"interval: " + duration(c.Interval), "fast_interval: " + duration(c.Fast)}
+	return slices.Concat(intervals, always, []string{"fall: " + strconv.Itoa(c.Fall)})
 }

@@ -236,28 +236,34 @@ func (n *name) stateDiffers(o outcome) bool {
 	return (n.err != nil) != (o.err != nil) || o.missing != n.missingNow
 }
 
+// noteExistence records since when the name is missing. It returns o with the addresses that remain, and with what counts as missing.
+func (n *name) noteExistence(o outcome) outcome {
+	switch {
+	case o.err == nil:
+		n.missing, n.failing, n.lost, n.expires = time.Time{}, time.Time{}, known{}, time.Now().Add(o.ttl)
+		n.confirmed, n.presumed = o.began, false
+	case o.missing && (n.missing.IsZero() || n.presumed):
+		n.missing, n.presumed = time.Now(), false
+	case !o.missing && (o.known.mayBeContainer() || n.lost.mayBeContainer()):
+		o.missing = true
+		if n.missing.IsZero() {
+			n.missing, n.presumed = time.Now(), true
+		}
+	case o.missing && time.Since(n.missing) >= holdMissing && len(n.known.addresses()) > 0:
+		n.lost, o.known = o.known, known{}
+	}
+	return o
+}
+
 // record stores the result of a lookup.
 func (r *Resolver) record(host string, n *name, o outcome) {
-	k, err, missing := o.known, o.err, o.missing
 	r.mu.Lock()
 	before, failed, first := n.known.addresses(), n.err != nil, false
 	if !failed {
 		n.failing = time.Now()
 	}
-	switch {
-	case err == nil:
-		n.missing, n.failing, n.lost, n.expires = time.Time{}, time.Time{}, known{}, time.Now().Add(o.ttl)
-		n.confirmed, n.presumed = o.began, false
-	case missing && (n.missing.IsZero() || n.presumed):
-		n.missing, n.presumed = time.Now(), false
-	case !missing && (k.mayBeContainer() || n.lost.mayBeContainer()):
-		o.missing = true
-		if n.missing.IsZero() {
-			n.missing, n.presumed = time.Now(), true
-		}
-	case missing && time.Since(n.missing) >= holdMissing && len(before) > 0:
-		n.lost, k = k, known{}
-	}
+	o = n.noteExistence(o)
+	k, err := o.known, o.err
 	otherState := n.stateDiffers(o)
 	n.known, n.err, n.missingNow = k, err, o.missing
 	select {
