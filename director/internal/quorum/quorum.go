@@ -24,6 +24,8 @@ const (
 	interval = time.Second
 	// restartTime is how long a voter may need to restart, and to wait for the longest default lease.
 	restartTime = 15 * time.Second
+	// flapTime is the longest time for which a voter counts as failed if only the messages to it are lost. It then refutes that.
+	flapTime = 15 * time.Second
 )
 
 // Options are the dependencies of a [Watcher].
@@ -40,6 +42,7 @@ type Options struct {
 type Watcher struct {
 	o        Options
 	onsets   problem.Onsets
+	found    time.Time // when the last evaluation had a problem
 	problems atomic.Pointer[[]problem.Problem]
 }
 
@@ -159,6 +162,22 @@ func (w *Watcher) evaluate(groups []election.Status, now time.Time) (out []probl
 		if f.holder != "" && !st.Alone {
 			out = append(out, slices.DeleteFunc(f.problems(), func(p problem.Problem) bool { return slices.Contains(out, p) })...)
 		}
+	}
+	hasFailed := func(st election.Status) bool {
+		return slices.ContainsFunc(votersOf(st.Voters), func(name string) bool {
+			m, _ := w.o.Node.Member(name)
+			return m.State == cluster.Failed
+		})
+	}
+	return w.lasting(out, slices.ContainsFunc(groups, hasFailed), now)
+}
+
+// lasting returns the problems that have outlasted their grace period. A failed voter hides them, so that does not restart the period.
+func (w *Watcher) lasting(out []problem.Problem, voterHasFailed bool, now time.Time) []problem.Problem {
+	if len(out) > 0 {
+		w.found = now
+	} else if voterHasFailed && now.Sub(w.found) < flapTime {
+		return nil
 	}
 	w.onsets.Mark(out, now)
 	return slices.DeleteFunc(out, func(p problem.Problem) bool { return now.Sub(p.Since) < p.Kind().Grace })
