@@ -40,7 +40,7 @@ func (v *inventory) watchOf(f *finding, poolSizes map[string]int) watch {
 			c.Size++
 		}
 		w.PoolSize = max(1, c.Size, poolSizes[objectOf(&f.Problem)]) // servers that have failed earlier may have left
-	case !f.isOutage() && v.isReportedBy(f):
+	case v.isReportedBy(f):
 		w.Reporter = f.Node
 	}
 	return w
@@ -59,7 +59,8 @@ func symptomsOf(f *finding, known []string) []string {
 // isReportedBy reports whether a problem disappears with its node, although that repairs nothing.
 func (v *inventory) isReportedBy(f *finding) bool {
 	aboutAbsence := f.Is(problem.StandbyUnavailable, problem.DistributorDown) || f.Is(ofVIPs...) || f.Is(ofServices...)
-	return !aboutAbsence && v.hosts.alive(f.Node)
+	endsWithFailover := f.isOutage() && !f.OfCertificate()
+	return !aboutAbsence && !endsWithFailover && v.hosts.alive(f.Node)
 }
 
 // outcome is the evidence about a problem that is absent, or whose real server has been replaced.
@@ -91,6 +92,7 @@ func (v *inventory) observe(w *watch, e *entry) outcome {
 	if w.Service != "" || w.Pool != "" {
 		c, exists = v.capacity(w)
 	}
+	o := outcome{ended: true}
 	switch {
 	case w.Deleted:
 		return ended("%s was deleted", cmp.Or(w.Server, w.Reporter))
@@ -99,9 +101,9 @@ func (v *inventory) observe(w *watch, e *entry) outcome {
 	case w.VIP != "" && !slices.ContainsFunc(v.Spec.VIPs, func(x spec.VIP) bool { return x.Prefix.Addr().String() == w.VIP }):
 		return ended("%s has left the specification", w.VIP)
 	case w.Server != "":
-		return v.observeServer(w)
+		o = v.observeServer(w)
 	case w.Reporter != "":
-		return v.observeReporter(w.Reporter)
+		o = v.observeReporter(w.Reporter)
 	case e.isOutage() && !c.Serves:
 		return outcome{}
 	}
@@ -111,7 +113,7 @@ func (v *inventory) observe(w *watch, e *entry) outcome {
 		}
 		e.disproved = union(e.disproved, []string{code})
 	}
-	return outcome{ended: true}
+	return o
 }
 
 func (v *inventory) observeServer(w *watch) outcome {

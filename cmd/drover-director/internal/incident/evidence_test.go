@@ -139,6 +139,26 @@ func TestProblemDoesNotEndWithTheNodeThatReportsIt(t *testing.T) {
 	s.expect("d1 resolved storage")
 }
 
+func TestOutageByACertificateDoesNotEndWithItsDistributor(t *testing.T) {
+	s := newSite(t)
+	s.run(60, problem.CertificateExpired.New(problem.Details{Node: "mx1", Subject: "a.pem"}))
+	s.left = []string{"mx1"}
+	s.run(600)
+	s.expect("d1 open partial-outage/certificate/a.pem")
+}
+
+func TestServerThatFailedItsClientsNeedsAClient(t *testing.T) {
+	fails := func(server string) api.Problem {
+		return problem.ServerFails.New(problem.Details{VIP: webVIP, Service: "web", Server: server})
+	}
+	s := newSite(t)
+	s.idle = true
+	s.run(60, fails("web1"))
+	s.run(60, fails("web1"), fails("web3"))
+	s.run(600)
+	s.expect("d1 open partial-outage/service/web", "d1 open host/web3")
+}
+
 func TestEvidenceOfDistributors(t *testing.T) {
 	server := watch{Pool: "shop", Server: "app1", PoolSize: 2}
 	listed := watch{Pool: "shop", Server: "app2"}

@@ -12,11 +12,14 @@ const maxUnindexed = 100
 // reported has the problems that a message covers, to find the one that explains another.
 type reported struct {
 	byObject  map[string][]*entry // outages, and the last failed real server, by their services, pools and VIPs
+	byKey     map[string][]*entry // lesser problems
 	unindexed []*entry            // outages of VIPs, causes, and problems of nodes
 	hosts     *hosts
 }
 
-func newReported(h *hosts) *reported { return &reported{byObject: make(map[string][]*entry), hosts: h} }
+func newReported(h *hosts) *reported {
+	return &reported{byObject: make(map[string][]*entry), byKey: make(map[string][]*entry), hosts: h}
+}
 
 // objects returns the keys of the services, the pool and the VIP that a problem affects.
 func (f *finding) objects() (out []string) {
@@ -33,6 +36,9 @@ func (f *finding) objects() (out []string) {
 }
 
 func (r *reported) add(x *entry) {
+	if !x.isOutage() {
+		r.byKey[x.key] = append(r.byKey[x.key], x)
+	}
 	for _, object := range x.objects() {
 		list := r.byObject[object]
 		if x.isServer() {
@@ -67,6 +73,19 @@ func (r *reported) explanation(e *entry) (found *entry) {
 		}
 	}
 	return found
+}
+
+// incidentOf returns the open incident of the failure to which a lesser problem belongs; nil if there is none. That has the same key, and
+// the same subject or about the same beginning: the programs of a host are found to have failed seconds apart.
+func (r *reported) incidentOf(e *entry) *incident {
+	for _, x := range r.byKey[e.key] {
+		sameSubject := e.subject != "" && e.subject == x.subject
+		together := x.present && e.beganWith(x)
+		if x.incident != nil && (sameSubject || together) {
+			return x.incident
+		}
+	}
+	return nil
 }
 
 // beganWith reports whether two problems have begun close enough to have one cause.

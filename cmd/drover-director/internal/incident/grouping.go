@@ -84,12 +84,3 @@ func (t *tracker) growingWave(key string, now time.Time) *incident {
 	}
 	return nil
 }
-
-// sameFailure reports whether a lesser problem belongs to the incident of a reported one: it has the same subject, or the same key and
-// about the same beginning. The programs of a host are found to have failed seconds apart.
-func (e *entry) sameFailure(reported *entry) bool {
-	if e.subject != "" && e.subject == reported.subject {
-		return e.key == reported.key
-	}
-	return e.key == reported.key && reported.present && e.beganWith(reported)
-}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/internal/problem"
@@ -59,7 +58,9 @@ func (t *tracker) sortOut(v *inventory, blind bool) (outages, lesser []*entry, e
 			continue
 		case e.isOutage():
 			outages = append(outages, e)
-		case !t.join(v, e):
+		case known.incidentOf(e) != nil:
+			t.watch(v, known.incidentOf(e), e)
+		default:
 			lesser = append(lesser, e)
 		}
 		known.add(e)
@@ -94,18 +95,6 @@ func (t *tracker) partition(v *inventory) (known *reported, news []*entry) {
 // openedRecently reports whether an open incident has begun within spreadTime.
 func (t *tracker) openedRecently(now time.Time) bool {
 	return slices.ContainsFunc(t.ledger.open(), func(in *incident) bool { return now.Sub(in.Opened).Abs() < spreadTime })
-}
-
-// join adds a lesser problem to the open incident of the same failure, and reports whether there is one.
-func (t *tracker) join(v *inventory, e *entry) bool {
-	for _, in := range t.ledger.incidents {
-		related := strings.HasPrefix(in.Key, limitKey(e.key)) || len(in.Problems) < maxUnindexed
-		if related && slices.ContainsFunc(in.Problems, func(w watch) bool { return e.sameFailure(t.entries[w.ID]) }) {
-			t.watch(v, in, e)
-			return true
-		}
-	}
-	return false
 }
 
 // begin opens an incident.
@@ -159,4 +148,3 @@ func (t *tracker) addCauses(explained map[*entry][]*entry, now time.Time) {
 		}
 	}
 }
-
