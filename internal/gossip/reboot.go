@@ -7,25 +7,15 @@ import (
 )
 
 // RebootRecord is published by an agent whose host is rebooting. One that stops without it has left its pool for good.
-const RebootRecord Record[Reboot] = "reboot"
+const RebootRecord Record[bool] = "reboot"
 
 // MaxReboot is how long a host may take to reboot.
 const MaxReboot = 5 * time.Minute
 
-// Reboot is the announcement of a reboot.
-type Reboot struct {
-	Start uint64 `json:"start"` // of the process that ends
-}
-
-// AnnounceReboot publishes that the host of n is rebooting.
-func AnnounceReboot(n *cluster.Node) error {
-	self, _ := n.Member(n.Name())
-	return RebootRecord.Publish(n, Reboot{Start: self.Start})
-}
-
-// IsRebooting reports whether a node has left for a reboot, and has not returned.
+// IsRebooting reports whether an agent has left for a reboot, and has not returned. It only reads records, because a node that has started
+// since then does not list the agent as a member.
 func IsRebooting(n *cluster.Node, name string) bool {
-	m, known := n.Member(name)
-	start := RebootRecord.Of(n, name).Start
-	return known && m.State != cluster.Alive && start >= max(m.Start, 1)
+	reboot, announced := n.Record(name, RebootRecord.Key())
+	agent, _ := n.Record(name, AgentRecord.Key())
+	return announced && reboot.State != cluster.Alive && reboot.Version.Epoch >= agent.Version.Epoch
 }

@@ -32,7 +32,7 @@ func (v *inventory) watchOf(f *finding, poolSizes map[string]int) watch {
 	switch {
 	case f.isServer():
 		w.Server = f.Server
-		if !v.isMember(&w) {
+		if !v.isMember(&w) && f.Subject != problem.ByReboot {
 			break
 		}
 		c, _ := v.capacity(&w)

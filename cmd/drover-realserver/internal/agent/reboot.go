@@ -31,7 +31,7 @@ func announceReboot(ctx context.Context, node *cluster.Node, log *slog.Logger) {
 	jobs, err := list.Output()
 	if err == nil && startsReboot(string(jobs)) {
 		log.Info("this host is rebooting")
-		err = gossip.AnnounceReboot(node)
+		err = gossip.RebootRecord.Publish(node, true)
 	}
 	if err != nil {
 		log.Warn("failed to determine whether this host is rebooting; directors will not expect it back", "error", err)
