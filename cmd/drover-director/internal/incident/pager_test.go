@@ -1,0 +1,105 @@
+package incident
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/notify"
+)
+
+// channelSinks is one sink whose events a test receives and accepts itself.
+type channelSinks chan notify.Event
+
+func (channelSinks) IncidentSinks() map[string]slog.Level {
+	return map[string]slog.Level{"pager": slog.LevelInfo}
+}
+
+func (c channelSinks) SendIncident(_ string, e notify.Event) { c <- e }
+
+func (channelSinks) RetainIncidents(string, func(*notify.Event) bool) {}
+
+func startPager(t *testing.T, n *cluster.Node) (*Pager, channelSinks) {
+	sinks := make(channelSinks, 100)
+	p := New(Options{Node: n, Foreign: func() []string { return nil }, Sinks: sinks, Log: slog.New(slog.DiscardHandler)})
+	runtest.Start(t, func(ctx context.Context) error { p.Run(ctx); return nil })
+	return p, sinks
+}
+
+// evaluate passes some problems of a site to pagers for 10 s.
+func evaluate(s *site, pagers []*Pager, problems ...api.Problem) {
+	for range 5 {
+		for _, p := range pagers {
+			survey := s.survey(problems)
+			survey.Time, survey.Cluster = time.Now(), s.cluster(p.o.Node.Name())
+			p.Evaluate(&survey)
+		}
+		time.Sleep(interval)
+	}
+}
+
+func TestPagersShareIncidentsAndDeliveries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, net := newSite(t), new(clustertest.Network)
+		n1, _ := gossiptest.Join(t, net, "d1", cluster.Director)
+		n2, _ := gossiptest.Join(t, net, "d2", cluster.Director, n1.Address().String())
+		sender, _ := startPager(t, n1)
+		standby, relayed := startPager(t, n2)
+		both, began := []*Pager{sender, standby}, time.Now()
+		evaluate(s, both, down("mx1"))
+		e := <-relayed
+		if took := time.Since(began); e.Key != "host/mx1" || took < relayDelay || took > 2*relayDelay {
+			t.Errorf("the standby has sent %+v after %s", e, took)
+		}
+		standby.Accepted("pager", &e)
+		s.left = []string{"mx1"}
+		evaluate(s, both)
+		if got := sender.Open(); len(got) != 1 || len(got[0].Delivered) != 1 || got[0].Awaits == "" {
+			t.Errorf("the sender has %+v", got)
+		}
+		if pools, found := standby.DeleteServer("mx1", false); !found || len(pools) != 1 {
+			t.Errorf("got %v, %t", pools, found)
+		}
+		for range 2 {
+			evaluate(s, both)
+		}
+		if got := standby.Open(); len(got) > 0 {
+			t.Errorf("after the deletion, the standby has %+v", got)
+		}
+	})
+}
+
+func TestOnlyAnUndeliveredIncidentIsRetracted(t *testing.T) {
+	for _, delivered := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t)
+			n, _ := gossiptest.Join(t, new(clustertest.Network), "d1", cluster.Director)
+			p, sent := startPager(t, n)
+			s.active = ""
+			evaluate(s, []*Pager{p}, vipDown(webVIP))
+			open := <-sent
+			s.active = "d1"
+			for range 2 {
+				evaluate(s, []*Pager{p})
+			}
+			end := <-sent
+			if delivered {
+				p.Accepted("pager", &open)
+			}
+			if Doubtful(&end).IsZero() || end.State != notify.Resolved || p.Retract(&end) == delivered {
+				t.Errorf("delivered %t: the end is %+v", delivered, end)
+			}
+			time.Sleep(2 * requeueDelay)
+			if offered := len(sent) > 0; offered != delivered {
+				t.Errorf("delivered %t: the end is offered again: %t", delivered, offered)
+			}
+		})
+	}
+}
