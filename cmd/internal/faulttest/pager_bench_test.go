@@ -99,19 +99,23 @@ func (s *site) addPagers() {
 		sink := func(name, selection string) string {
 			return fmt.Sprintf("{name: %s, %s, user: root, script: [/bin/sh, -c, 'cat >>%s']}", name, selection, h.path(name))
 		}
-		sinks := "notify: [" + sink("pages", "events: [incident]") + ", " + sink("warnings", "level: warn") + "]"
-		path := h.path("etc/director.yaml")
-		add := strings.NewReplacer("director: {", "director: {"+sinks+", ", "director:\n", "director:\n  "+sinks+"\n")
-		filetest.Replace(s.t, path, add.Replace(filetest.Read(s.t, path)))
-		reloadDaemons(h)
-		s.await("the sinks of "+h.name, func(ctx context.Context) error {
-			st, err := h.api.Cluster(ctx)
-			if err == nil && len(st.Notify) == 0 {
-				return errors.New("it has none")
-			}
-			return err
-		})
+		s.addSinks(h, sink("pages", "events: [incident]")+", "+sink("warnings", "level: warn"))
 	}
+}
+
+// addSinks adds the elements of the list notify to the file of a director that has none.
+func (s *site) addSinks(h *host, list string) {
+	sinks, path := "notify: ["+list+"]", h.path("etc/director.yaml")
+	add := strings.NewReplacer("director: {", "director: {"+sinks+", ", "director:\n", "director:\n  "+sinks+"\n")
+	filetest.Replace(s.t, path, add.Replace(filetest.Read(s.t, path)))
+	reloadDaemons(h)
+	s.await("the sinks of "+h.name, func(ctx context.Context) error {
+		st, err := h.api.Cluster(ctx)
+		if err == nil && len(st.Notify) == 0 {
+			return errors.New("it has none")
+		}
+		return err
+	})
 }
 
 // received returns the messages of all directors to a sink, without the ends of incidents. Each begins with its director and its key.
