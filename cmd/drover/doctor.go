@@ -110,13 +110,13 @@ func (e *examined) repairAndPrint(ctx context.Context, c *cli.Context) (err erro
 	if c.Bool("json") || wantsJSON(c) {
 		err = output.PrintJSON(c.App.Writer, e)
 	} else {
-		_, err = fmt.Fprint(c.App.Writer, e.text(output.PaintFor(c)))
+		_, err = fmt.Fprint(c.App.Writer, e.text(output.PaintFor(c), output.SizeOf(c.App.Writer).Columns))
 	}
 	if n := e.safe(); n > 0 && !c.Bool("fix") {
 		fmt.Fprintf(c.App.ErrWriter, "%d of %d can be fixed with: drover doctor --fix\n", n, len(e.Findings))
 	}
 	for _, m := range e.Missed {
-		fmt.Fprintf(c.App.ErrWriter, "drover: could not check %s\n", m)
+		_ = output.WriteWrapped(c.App.ErrWriter, "drover: could not check "+m+"\n")
 	}
 	for _, failure := range failed {
 		fmt.Fprintf(c.App.ErrWriter, "drover: %v\n", failure)
@@ -157,24 +157,40 @@ func (e *examined) safe() (n int) {
 	return n
 }
 
-func (e *examined) text(p output.Paint) string {
+// text returns the results for a terminal with a number of columns; 0 means that the output is none.
+func (e *examined) text(p output.Paint, columns int) string {
 	var b strings.Builder
 	lasting := ""
 	for _, x := range e.Mended {
-		fmt.Fprintf(&b, "%s: %s. Fixed: %s\n", p.With("32", x.ID), x.What, x.Command)
+		b.WriteString(withCommand(fmt.Sprintf("%s: %s. Fixed:", p.With("32", x.ID), x.What), x.Command, columns))
 		if x.Lasting != "" {
-			lasting += "    " + x.Lasting + "\n"
+			lasting += output.WrapCommand(x.Lasting, columns) + "\n"
 		}
 	}
 	if lasting != "" {
 		b.WriteString("To make this permanent:\n" + lasting)
 	}
 	for _, x := range e.Findings {
-		line := x.String()
-		fmt.Fprintf(&b, "%s%s\n%s", p.With("31", x.ID), strings.TrimPrefix(line, x.ID), x.Private)
+		x.ID = p.With("31", x.ID)
+		b.WriteString(findingText("", &x, columns) + x.Private)
 	}
 	for _, x := range e.advice {
-		fmt.Fprintf(&b, "%s %s\n%s", p.With("33", "advice:"), x, x.Private)
+		b.WriteString(findingText(p.With("33", "advice:")+" ", &x, columns) + x.Private)
 	}
 	return b.String()
+}
+
+// findingText returns a finding after a prefix.
+func findingText(prefix string, x *doctor.Finding, columns int) string {
+	described := *x
+	described.Command = ""
+	return withCommand(prefix+strings.TrimSpace(described.String()), x.Command, columns)
+}
+
+// withCommand returns one line with a text and a command. If that does not fit the terminal, the command follows the wrapped text.
+func withCommand(text, command string, columns int) string {
+	if line := text + " " + command; columns == 0 || output.Width(line) <= columns {
+		return line + "\n"
+	}
+	return output.Wrap(text, columns) + "\n" + output.WrapCommand(command, columns) + "\n"
 }

@@ -111,7 +111,7 @@ func printHosts(c *cli.Context, hosts []examinedHost) (err error) {
 		for _, x := range h.Findings {
 			line := doctor.Finding{ID: output.PaintFor(c).With("31", x.ID), What: x.What, Breaks: x.Breaks, Host: cmp.Or(x.Host, h.Node),
 				Command: x.Command}
-			fmt.Fprintf(&findings, "%s: %s\n", h.Node, line)
+			findings.WriteString(findingText(h.Node+": ", &line, output.SizeOf(c.App.Writer).Columns))
 		}
 		for _, text := range h.Missed {
 			fmt.Fprintf(&missed, "drover: %s: could not check %s\n", h.Node, text)
@@ -125,7 +125,7 @@ func printHosts(c *cli.Context, hosts []examinedHost) (err error) {
 	} else {
 		_, err = io.WriteString(c.App.Writer, findings.String())
 	}
-	_, _ = io.WriteString(c.App.ErrWriter, missed.String())
+	_ = output.WriteWrapped(c.App.ErrWriter, missed.String())
 	if err == nil && findings.Len()+missed.Len() > 0 {
 		return cli.Exit("", 1)
 	}

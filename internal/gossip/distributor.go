@@ -27,6 +27,8 @@ type Distributing struct {
 	Engine   string             `json:"engine,omitempty"` // event loop backend: epoll or io_uring
 	// Out has the reasons why real servers of pools get no new requests from this distributor, by "POOL/SERVER": marked down by checks, ejected after failures, or disabled. It has at most MaxOut entries.
 	Out map[string]string `json:"out,omitempty"`
+	// Failures has the errors of the checks of the first MaxFailures real servers that are down in Out.
+	Failures map[string]string `json:"failures,omitempty"`
 	// Certificates has warnings about certificates that have expired, or will soon. It has at most MaxOut entries.
 	Certificates []string `json:"certificates,omitempty"`
 	// PoolStates has at most MaxRates entries. Pools without a serving server come first.
@@ -48,3 +50,6 @@ type PoolState struct {
 
 // MaxOut limits the real servers that a distributor announces as unavailable, and MaxRates the pools with request rates.
 const MaxOut, MaxRates = 100, 100
+
+// MaxFailures limits the entries of [Distributing].Failures, and MaxFailureBytes each of them.
+const MaxFailures, MaxFailureBytes = 10, 200

@@ -30,7 +30,7 @@ func (s *Site) checkElection(r *report) {
 		g := &s.Cluster.Groups[i]
 		if g.Active == "" && !slices.Contains(r.kinds, problem.VIPDown) {
 			r.add(problem.NoActive, problem.Details{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
-				Since: vacantSince(g), Fix: "restore a director that is eligible, and a majority of the voters"})
+				Since: vacantSince(g), Fix: s.vacancyAdvice()})
 		}
 		s.checkAlone(r, g)
 		for _, rival := range g.Rivals {
@@ -51,6 +51,19 @@ func (s *Site) checkElection(r *report) {
 		}
 	}
 	s.checkVoters(r)
+}
+
+// vacancyAdvice returns the fix for a group without an active director.
+func (s *Site) vacancyAdvice() string {
+	const general = "restore a director that is eligible, and a majority of the voters"
+	for i := range s.Cluster.Members {
+		m := &s.Cluster.Members[i]
+		inMaintenance := func(g api.Group) bool { return m.Ineligibility(g.Name).Code == gossip.InMaintenance }
+		if (m.Name == s.Cluster.Node && s.Cluster.Maintenance) || slices.ContainsFunc(s.Cluster.Groups, inMaintenance) {
+			return "run drover maintenance off on " + m.Name + ", or " + general
+		}
+	}
+	return general
 }
 
 // checkStandby evaluates whether a director could take over the groups of the others.

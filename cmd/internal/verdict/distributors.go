@@ -102,7 +102,7 @@ func (s *Site) checkLostDistributor(r *report, m *api.Member) {
 			continue
 		}
 		if active := s.member(g.Active); active != nil && active.State == alive && hostOf(active) == hostOf(m) {
-			p.Text += ", on the host that has VIP " + g.VIPs[j]
+			p.VIP, p.Text = g.VIPs[j], p.Text+", on the host that has VIP "+g.VIPs[j]
 			r.add(problem.HolderWithoutDistributor, p)
 			return
 		}
@@ -133,6 +133,9 @@ func (s *Site) failedServers(pool string) map[string]string {
 		for key, state := range m.Distributor.Out {
 			if name, ok := strings.CutPrefix(key, pool+"/"); ok && state != drainedInPool && state != OtherRoleInPool {
 				out[name] = failureInPool(state) + " on distributor " + m.Name
+				if why := m.Distributor.Failures[key]; why != "" {
+					out[name] = why + " on distributor " + m.Name
+				}
 			}
 		}
 	}
@@ -185,6 +188,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	for _, server := range names {
 		x := failureOf(&api.Service{Name: name}, &api.Server{Name: server, Failure: down[server]})
 		x.Service, x.Pool, x.Node, x.Severity = "", name, node, p.Severity
+		x.Fix = FixOf(new(problem.PoolImpaired.New(x))) // the web page shows it
 		r.addOnce(problem.PoolImpaired, x)
 	}
 }

@@ -181,7 +181,7 @@ func (s *Site) checkVIPs(r *report, vips []VIP) {
 		}
 		p := problem.Details{VIP: v.Address, Text: "VIP " + v.Address + " is not served", Cause: cmp.Or(v.Remark, v.State), Since: v.Since}
 		if v.Director == "none" {
-			p.Text, p.Fix = "no director is active for VIP "+v.Address, "restore a director that is eligible, and a majority of the voters"
+			p.Text, p.Fix = "no director is active for VIP "+v.Address, s.vacancyAdvice()
 		}
 		r.add(problem.VIPDown, p)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/web"
@@ -239,7 +240,7 @@ func (s *site) learn(ctx context.Context) {
 	}
 	s.updateReserves()
 	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Rejected: s.rejectedVersion,
-		Engine: string(s.proxy.Engine()), Sessions: map[string]time.Time{}}
+		Engine: string(s.proxy.Engine()), Sessions: map[string]time.Time{}, Failures: map[string]string{}}
 	failures, notices := s.reporter.accessProblems()
 	d.Certificates = slices.Concat(s.reporter.lastObserved().fileWarnings(), failures, notices)
 	d.Requests = s.rates.at(time.Now(), func() []stats.Totals { return s.proxy.Stats().Read().Pools })
@@ -255,6 +256,8 @@ func (s *site) learn(ctx context.Context) {
 				d.Out[p.Name+"/"+x.Name] = x.State
 				if x.OtherRole {
 					d.Out[p.Name+"/"+x.Name] = verdict.OtherRoleInPool
+				} else if x.Reason != "" && len(d.Failures) < gossip.MaxFailures {
+					d.Failures[p.Name+"/"+x.Name] = plaintext.Line(x.Reason, gossip.MaxFailureBytes)
 				}
 			}
 			if x.SessionsUntil.After(d.Sessions[x.Name]) {

@@ -74,12 +74,25 @@ func (t *Terminal) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 		t.partial = rest
-		t.lines = append(t.lines, strings.Split(wrap(string(line), t.size.Columns), "\n")...)
+		t.lines = append(t.lines, strings.Split(Wrap(string(line), t.size.Columns), "\n")...)
 	}
 }
 
-// wrap breaks a line at spaces, and indents its continuation. A longer word stays whole, so that it can be copied.
-func wrap(line string, columns int) string {
+// WriteWrapped writes text to w, and wraps its lines if that is a terminal.
+func WriteWrapped(w io.Writer, text string) error {
+	if columns := SizeOf(w).Columns; columns > 0 {
+		lines := strings.Split(text, "\n")
+		for i := range lines {
+			lines[i] = Wrap(lines[i], columns)
+		}
+		text = strings.Join(lines, "\n")
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}
+
+// Wrap breaks a line at spaces, and indents its continuation. A longer word stays whole, so that it can be copied.
+func Wrap(line string, columns int) string {
 	if Width(line) <= columns {
 		return line
 	}

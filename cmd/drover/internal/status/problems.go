@@ -1,9 +1,11 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -42,15 +44,19 @@ func printProblems(w io.Writer, v *api.Verdict, wide bool) {
 	if len(shown) > 0 {
 		fmt.Fprintln(w)
 	}
+	advised := make(map[string]bool) // fixes, without the name of their real server
 	for _, p := range shown {
 		word := "WARNING"
 		if p.Severity == api.Critical {
 			word = "CRITICAL"
 		}
 		fmt.Fprintf(w, "%s: %s\n", word, verdict.Sentence(p))
-		if fix := verdict.FixOf(p); fix != "" {
+		fix := verdict.FixOf(p)
+		advice := p.Code + " " + strings.ReplaceAll(fix, cmp.Or(p.Server, " "), " ")
+		if fix != "" && (wide || !advised[advice]) {
 			fmt.Fprintf(w, "  to fix it: %s\n", fix)
 		}
+		advised[advice] = true
 	}
 	if omitted > 0 {
 		fmt.Fprintf(w, "... and %s%s\n", plaintext.Plural(omitted, "more problem"), seeWide)
