@@ -20,15 +20,15 @@ import (
 // pagerLimit is the time in which an outage must have an alert, and a repair must end it.
 const pagerLimit = time.Minute
 
-// alertmanager is a real Alertmanager, to which all directors send their incidents with the script of the manual.
-type alertmanager struct {
+// pagedSite is a site whose directors send their incidents to a real Alertmanager, with the script of the manual.
+type pagedSite struct {
 	*site
 	host *host
 	url  string
 }
 
-func startAlertmanager(s *site) *alertmanager {
-	a := &alertmanager{site: s, host: s.backends[len(s.backends)-1]}
+func pageAlertmanager(s *site) *pagedSite {
+	a := &pagedSite{site: s, host: s.backends[len(s.backends)-1]}
 	address := fmt.Sprintf("%s:9093", a.host.address)
 	a.url = "http://" + address
 	filetest.Write(s.t, a.host.path("alertmanager.yaml"), "{route: {receiver: a}, receivers: [{name: a}]}")
@@ -48,7 +48,7 @@ func startAlertmanager(s *site) *alertmanager {
 }
 
 // firing returns the severity and the key of each alert, sorted.
-func (a *alertmanager) firing() (out []string, err error) {
+func (a *pagedSite) firing() (out []string, err error) {
 	var alerts []struct{ Labels map[string]string }
 	if err := json.Unmarshal([]byte(a.shell("curl -s "+a.url+"/api/v2/alerts || true", a.host)), &alerts); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (a *alertmanager) firing() (out []string, err error) {
 }
 
 // check returns a condition that exactly some alerts fire.
-func (a *alertmanager) check(want ...string) func(context.Context) error {
+func (a *pagedSite) check(want ...string) func(context.Context) error {
 	return func(context.Context) error {
 		got, err := a.firing()
 		if err == nil && !slices.Equal(got, want) {
@@ -72,7 +72,7 @@ func (a *alertmanager) check(want ...string) func(context.Context) error {
 }
 
 // expect waits for some alerts, and requires that they last.
-func (a *alertmanager) expect(after string, want ...string) {
+func (a *pagedSite) expect(after string, want ...string) {
 	began := time.Now()
 	if err := a.poll(pagerLimit, a.check(want...)); err != nil {
 		a.fail("a minute after %s: %v", after, err)
@@ -98,7 +98,7 @@ func TestAlertmanager(t *testing.T) {
 	}
 	s := newSite(t, dedicated, nil)
 	s.await("a healthy site", s.checkHealthy)
-	a := startAlertmanager(s)
+	a := pageAlertmanager(s)
 	broken, others := s.backends[1], []*host{s.backends[0], s.backends[2]}
 	const outage = "critical outage/service/web"
 	server := "warning host/" + broken.name
