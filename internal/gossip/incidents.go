@@ -73,7 +73,7 @@ type Watch struct {
 	Symptoms []string `json:"symptoms,omitempty"`
 	// PoolSize is the number of real servers before Server failed, if that is a member of a pool; otherwise 0.
 	PoolSize int `json:"pool_size,omitempty"`
-	// Unobserved is since when there is no evidence about the problem; zero if there is.
+	// Unobserved is when evidence about the problem ceased; zero while it can be observed.
 	Unobserved time.Time `json:"unobserved,omitzero"`
 	// Deleted is set by drover server delete.
 	Deleted bool `json:"deleted,omitempty"`

@@ -31,7 +31,7 @@ type recency struct {
 	unanswered           time.Time
 }
 
-// add records an outcome. While requests remain unanswered, a handshake is no success.
+// add records an outcome. While requests remain unanswered, a handshake does not count.
 func (r *recency) add(x *entry) {
 	switch {
 	case !x.ok && x.stage == handshake.Reply:

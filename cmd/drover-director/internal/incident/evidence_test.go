@@ -17,7 +17,11 @@ func TestSymptomEndsWithEvidence(t *testing.T) {
 	for _, c := range []struct {
 		p   api.Problem
 		key string
-	}{{unreachable(webVIP), "outage/vip/10.0.0.100"}, {returnPath, "outage/vip/10.0.0.100"}, {clientsFail("web", true), "outage/service/web"}} {
+	}{
+		{unreachable(webVIP), "outage/vip/10.0.0.100"},
+		{returnPath, "outage/vip/10.0.0.100"},
+		{clientsFail("web", true), "outage/service/web"},
+	} {
 		s := newSite(t)
 		s.idle = true
 		s.run(60, c.p)
@@ -166,6 +170,7 @@ func TestEvidenceOfDistributors(t *testing.T) {
 	pool := func(serving, down int) []gossip.PoolState {
 		return []gossip.PoolState{{Name: "shop", Servers: serving + down, Serving: serving, Down: down}}
 	}
+	rates, drained := map[string]float64{"shop": 1}, map[string]string{"shop/app1": "off"}
 	for name, c := range map[string]struct {
 		w                  watch
 		distributor, agent string // states
@@ -175,9 +180,9 @@ func TestEvidenceOfDistributors(t *testing.T) {
 		"pool serves":         {watch{Pool: "shop"}, "alive", "alive", gossip.Distributing{PoolStates: pool(1, 1)}, true},
 		"distributor is down": {watch{Pool: "shop"}, "left", "alive", gossip.Distributing{PoolStates: pool(1, 1)}, false},
 		"no requests":         {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0)}, false},
-		"requests":            {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0), Requests: map[string]float64{"shop": 1}}, true},
+		"requests":            {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0), Requests: rates}, true},
 		"member serves":       {server, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0)}, true},
-		"member is drained":   {server, "alive", "alive", gossip.Distributing{PoolStates: pool(1, 0), Out: map[string]string{"shop/app1": "off"}}, false},
+		"member is drained":   {server, "alive", "alive", gossip.Distributing{PoolStates: pool(1, 0), Out: drained}, false},
 		"member has left":     {server, "alive", "left", gossip.Distributing{PoolStates: pool(1, 0)}, false},
 		"member is replaced":  {server, "alive", "left", gossip.Distributing{PoolStates: pool(2, 0)}, true},
 		"replacement is down": {server, "alive", "left", gossip.Distributing{PoolStates: pool(1, 1)}, false},

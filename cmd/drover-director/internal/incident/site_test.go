@@ -93,7 +93,8 @@ func (s *site) start(d *director, file []byte) {
 }
 
 func (s *site) cluster(node string) *api.Cluster {
-	c := &api.Cluster{Node: node, Directors: []string{"d1", "d2"}, Groups: []api.Group{{Name: "default", Active: s.active}}, Members: []api.Member{
+	c := &api.Cluster{Node: node, Directors: []string{"d1", "d2"}, Groups: []api.Group{{Name: "default", Active: s.active}}}
+	c.Members = []api.Member{
 		{Name: "d1", Role: "director", Address: "10.0.0.1:7946", Voter: true},
 		{Name: "d2", Role: "director", Address: "10.0.0.2:7946", Voter: true},
 		{Name: "web1", Role: "realserver", Address: "10.0.0.1:7947"},
@@ -101,7 +102,7 @@ func (s *site) cluster(node string) *api.Cluster {
 		{Name: "web3", Role: "realserver", Address: "10.0.0.3:7946", Voter: true},
 		{Name: "mx1", Role: "realserver"},
 		{Name: "mx2", Role: "realserver"},
-	}}
+	}
 	_, isolated := s.isolated[node]
 	if isolated {
 		c.Groups[0].Active = ""

@@ -8,7 +8,8 @@ import (
 )
 
 func TestWrappedCommandStillRuns(t *testing.T) {
-	const command = `printf '%s|' 'a  b' "it's \" here" one\ word x#y && printf '%s|' first second third fourth  # a comment isn't a command, however long`
+	const command = `printf '%s|' 'a  b' "it's \" here" one\ word x#y && printf '%s|' first second third fourth` +
+		`  # a comment isn't a command, however long`
 	wrapped := WrapCommand(command, 30)
 	for line := range strings.SplitSeq(wrapped, "\n") {
 		if len(line) > 30 {
