@@ -113,16 +113,11 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	current := atomic.Pointer[realserver.Config]{}
 	current.Store(cfg)
 	helpers.Go(app.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
-	drain := sync.OnceFunc(func() {
-		announceReboot(helpersCtx, m.node, o.Log)
-		m.drain(helpersCtx, current.Load(), a.VIPs())
-	})
+	drain := sync.OnceFunc(func() { m.announceAndDrain(helpersCtx, current.Load(), a, o.Log) })
 	helpers.Go(func() {
 		drainBeforeShutdown(helpersCtx, dir, func() {
 			a.KeepAtStop()
-			if m != nil {
-				drain()
-			}
+			drain()
 		}, o.Log)
 	})
 	if m != nil {

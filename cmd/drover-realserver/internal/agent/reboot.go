@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/realserver"
 )
 
 // systemctlTimeout limits the delay of a drain if systemd does not respond.
@@ -18,6 +19,14 @@ const systemctlTimeout = 3 * time.Second
 
 // rebootTargets are the units of systemd after which a host starts again.
 var rebootTargets = []string{"reboot.target", "kexec.target", "soft-reboot.target"}
+
+// announceAndDrain drains this host, after it has announced a reboot that is in progress. m is nil without a cluster.
+func (m *member) announceAndDrain(ctx context.Context, cfg *realserver.Config, a *realserver.Agent, log *slog.Logger) {
+	if m != nil {
+		announceReboot(ctx, m.node, log)
+		m.drain(ctx, cfg, a.VIPs())
+	}
+}
 
 // announceReboot notifies the directors if this host is rebooting, so that they page if it does not return.
 func announceReboot(ctx context.Context, node *cluster.Node, log *slog.Logger) {
