@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/doctor"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/notify"
 )
 
 const (
@@ -49,21 +50,19 @@ func (s *Reader) ownProblems(ctx context.Context) []problem.Problem {
 			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name})}
 	}
 	out := append(verdict.OfDirector(name, verdict.LocalOf(st), s.hooks()), s.faults()...)
-	out = append(out, s.failingSinks()...)
+	if s.o.Notifications != nil {
+		out = append(out, failingSinks(name, s.o.Notifications.Sinks(), time.Now())...)
+	}
 	if s.o.Unfenced {
 		out = append(out, problem.Remark.New(problem.Details{Text: name + ": the lease is enforced by " + s.o.Fencing}))
 	}
 	return out
 }
 
-// failingSinks returns a notice for each sink that has failed for sinkGrace.
-func (s *Reader) failingSinks() (out []problem.Problem) {
-	if s.o.Notifications == nil {
-		return nil
-	}
-	name := s.director.Settings.Name
-	for _, n := range s.o.Notifications.Sinks() {
-		if !n.Failing.IsZero() && time.Since(n.Failing) >= sinkGrace {
+// failingSinks returns a notice for each sink of a director that has failed for sinkGrace.
+func failingSinks(name string, sinks []notify.Status, now time.Time) (out []problem.Problem) {
+	for _, n := range sinks {
+		if !n.Failing.IsZero() && now.Sub(n.Failing) >= sinkGrace {
 			out = append(out, problem.Remark.New(problem.Details{Subject: n.Name, Since: n.Failing.UTC().Truncate(time.Second),
 				Text: name + ": notifications to " + n.Name + " are failing", Cause: n.Error,
 				Fix: "repair the sink, and run drover notify test on " + name}))
