@@ -38,7 +38,7 @@ const (
 	strandedAfter = 5 * time.Second
 )
 
-var errStatus = errors.New("the status is not 200")
+var errResponse = errors.New("wrong response")
 
 // visitors are the clients of a workload. They arrive at fixed intervals, so that both releases get the same. There are also as many users
 // as servers, each with a session and a download.
@@ -166,7 +166,7 @@ func (v *visitors) dial(u *user) (*clientConn, error) {
 	return &clientConn{conn, bufio.NewReaderSize(conn, 512)}, conn.SetDeadline(time.Now().Add(v.patience))
 }
 
-// send returns the response to a request, whose body has not been read. The status is 200 unless there is an error.
+// send returns the response to a request, whose body has not been read. It is an error if that is not a 200 from the pool.
 func (v *visitors) send(conn *clientConn, method, path string) (*http.Response, error) {
 	body := "\r\n"
 	if method == http.MethodPost {
@@ -180,9 +180,10 @@ func (v *visitors) send(conn *clientConn, method, path string) (*http.Response, 
 	case err != nil:
 		return nil, err
 	case response.StatusCode != http.StatusOK:
-		return response, fmt.Errorf("%w: %s", errStatus, response.Status)
+		return response, fmt.Errorf("%w: %s", errResponse, response.Status)
 	case !v.workload.hasServer(response.Header.Get(apptest.NameField)):
 		v.count(regression.WrongServer)
+		return response, fmt.Errorf("%w: it is from %s", errResponse, response.Header.Get(apptest.NameField))
 	}
 	return response, nil
 }
@@ -226,7 +227,7 @@ func (v *visitors) keepSession(ctx context.Context, u *user, conn *clientConn, f
 		server, ended, err := v.fetch(conn, http.MethodGet, "/page")
 		closed = ended
 		switch {
-		case errors.Is(err, errStatus):
+		case errors.Is(err, errResponse):
 			v.fail(http.MethodGet, began, err)
 		case err != nil:
 			v.lose(ctx, regression.ErrorDelay, began, err)
