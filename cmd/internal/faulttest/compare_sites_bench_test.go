@@ -23,6 +23,7 @@ type comparedSite struct {
 	// configure writes the files of all hosts.
 	configure  func(*trialSite)
 	persistent bool
+	closes     bool // its servers have no keep-alive
 	paged      bool // cells that have the whole site also have a pager
 
 	victims         []victims // the first has the pool for events of the whole site
@@ -33,6 +34,7 @@ type comparedSite struct {
 func (s *comparedSite) hasExtraHosts() bool { return s.kind == noAgents || s.kind == distributed }
 
 var (
+	healthFaults   = []*disturbance{pageFails, pageIsSlow}
 	checkedFaults  = []*disturbance{portCloses, appHangs, pageFails, pageIsSlow, requestsFail, linkDrops, powerFails}
 	directorFaults = tableRows("holder-loses-power", "holder-cut-off", "holder-hangs", "holder-killed", "standby-cut-off",
 		"port-blocked-on-holder", "switch-fails")
@@ -56,22 +58,20 @@ var comparedSites = []*comparedSite{
 		victims: []victims{activeHost, bothHosts},
 		faults:  slices.Concat([]*disturbance{portCloses, appHangs}, directorFaults),
 		routine: directorRoutine},
-	distributorSite("distributor-http1", func(s *trialSite) { s.writeDistributor("http") }, true),
-	distributorSite("distributor-h2c", func(s *trialSite) { s.writeDistributor("h2c") }, true),
-	distributorSite("nginx-http1", func(s *trialSite) { s.importNginx("proxy_pass http") }, false),
-	distributorSite("nginx-h2c", func(s *trialSite) { s.importNginx("grpc_pass grpc") }, false),
-	distributorSite("haproxy-http1", func(s *trialSite) { s.importHAProxy("") }, true),
-	distributorSite("haproxy-h2c", func(s *trialSite) { s.importHAProxy("proto h2") }, true),
+	distributorSite(comparedSite{name: "distributor-http1", configure: func(s *trialSite) { s.writeDistributor("http") }}, healthFaults),
+	distributorSite(comparedSite{name: "distributor-h2c", configure: func(s *trialSite) { s.writeDistributor("h2c") }}, healthFaults),
+	distributorSite(comparedSite{name: "haproxy-http1", configure: func(s *trialSite) { s.importHAProxy("") }}, healthFaults),
+	distributorSite(comparedSite{name: "haproxy-h2c", configure: func(s *trialSite) { s.importHAProxy("proto h2") }}, healthFaults),
+	distributorSite(comparedSite{name: "nginx-http1", configure: func(s *trialSite) { s.importNginx("proxy_pass http") }, closes: true}, nil),
+	distributorSite(comparedSite{name: "nginx-h2c", configure: func(s *trialSite) { s.importNginx("grpc_pass grpc") }}, nil),
 }
 
-func distributorSite(name string, configure func(*trialSite), hasChecks bool) *comparedSite {
-	s := &comparedSite{name: name, kind: distributed, configure: configure, victims: []victims{oneOfThree, onlyServer},
-		routine: distributorRoutine, faults: []*disturbance{portCloses, appHangs, requestsFail, requestsDrop, requestsLag, workersDie,
-			linkDrops, powerFails, nameIsMissing, nameServerFails, nameServerHangs, containerStops, addressIsReused}}
-	if hasChecks {
-		s.faults = append(s.faults, pageFails, pageIsSlow)
-	}
-	return s
+// distributorSite completes a site with the events of all distributors, and with the faults that only its checks notice.
+func distributorSite(s comparedSite, checked []*disturbance) *comparedSite {
+	s.kind, s.victims, s.routine = distributed, []victims{oneOfThree, onlyServer}, distributorRoutine
+	s.faults = append([]*disturbance{portCloses, appHangs, requestsFail, requestsDrop, requestsLag, workersDie, linkDrops, powerFails,
+		nameIsMissing, nameServerFails, nameServerHangs, containerStops, addressIsReused}, checked...)
+	return &s
 }
 
 // mapping is a YAML mapping.

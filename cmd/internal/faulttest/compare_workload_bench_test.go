@@ -70,7 +70,8 @@ func (s *trialSite) newWorkload(index int, x *cell) *workload {
 			s.machines, s.backends = append(s.machines, h), append(s.backends, h)
 		}
 		name := fmt.Sprintf("%s-%d", w.name, i+1)
-		app := apptest.New(apptest.Config{Name: name, Work: 20 * time.Millisecond, Workers: workers, Executed: w.countExecution})
+		app := apptest.New(apptest.Config{Name: name, Work: 20 * time.Millisecond, Workers: workers, Closes: x.site.closes,
+			Executed: w.countExecution})
 		w.servers = append(w.servers, &server{name: name, host: h, port: w.port, byName: x.has(nameScope), app: app})
 	}
 	return w

@@ -49,6 +49,7 @@ type Config struct {
 	Name     string
 	Work     time.Duration       // for one request
 	Workers  int                 // the most requests that it works on at once
+	Closes   bool                // each connection after one response, as gunicorn and uWSGI do by default
 	Executed func(*http.Request) // is called when the work on a request begins, unless nil
 }
 
@@ -73,6 +74,7 @@ func New(config Config) *Server {
 func (s *Server) Start(ln net.Listener) {
 	ctx, cancel := context.WithCancel(context.Background())
 	server := &http.Server{Handler: s, BaseContext: func(net.Listener) context.Context { return ctx }, Protocols: new(http.Protocols)}
+	server.SetKeepAlivesEnabled(!s.config.Closes)
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
 	s.mu.Lock()
