@@ -5,7 +5,7 @@
 # about 12 minutes of CPU time, so the result is cached in the user's cache directory until a file of this directory changes. If the
 # build fails, DIR does not exist.
 set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd) dir=$(realpath -m "$1")
+here=$(cd "$(dirname "$0")" && pwd) dir=$(realpath -ms "$1")
 package=${KERNEL_SOURCE:-linux-source-7.2}
 version=$(cat "$here"/{build.sh,kernel.config,patch/*.patch} <(echo "$package") | sha256sum | cut -c1-16)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/drover/virtual-kernel
