@@ -7,9 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -23,28 +21,20 @@ const pagerLimit = time.Minute
 // pagedSite is a site whose directors send their incidents to a real Alertmanager, with the script of the manual.
 type pagedSite struct {
 	*site
-	host *host
+	host *host // reads the alerts
 	url  string
 }
 
 func pageAlertmanager(s *site) *pagedSite {
-	a := &pagedSite{site: s, host: s.backends[len(s.backends)-1]}
-	address := fmt.Sprintf("%s:9093", a.host.address)
-	a.url = "http://" + address
-	filetest.Write(s.t, a.host.path("alertmanager.yaml"), "{route: {receiver: a}, receivers: [{name: a}]}")
-	cmd := exec.CommandContext(s.ctx, "prometheus-alertmanager", "--cluster.listen-address=", "--web.listen-address="+address,
-		"--storage.path="+a.host.path("alerts"), "--config.file="+a.host.path("alertmanager.yaml"))
-	s.must(a.host.machine.Start(cmd))
-	s.t.Cleanup(func() { _ = cmd.Wait() })
-	s.await("Alertmanager", func(context.Context) error { _, err := a.firing(); return err })
-
-	_, section, _ := strings.Cut(filetest.Read(s.t, "../../../docs/monitoring.md"), "\n### Alertmanager\n")
-	script := strings.TrimPrefix(strings.Split(section, "```")[1], "sh")
-	for _, h := range s.directors() {
-		filetest.Write(s.t, h.path("alert.sh"), "test ! -e "+h.path("sink-fails")+" || exit 1"+script)
-		s.addSinks(h, fmt.Sprintf("{name: pager, events: [incident], user: root, script: [/bin/sh, %s, %q]}", h.path("alert.sh"), a.url))
+	pager := startAlertmanager(s.cluster, "../../../docs")
+	if pager == nil {
+		s.t.Fatal("the manual has no script for Alertmanager")
 	}
-	return a
+	for _, h := range s.directors() {
+		filetest.Write(s.t, h.path("alert.sh"), "test ! -e "+h.path("sink-fails")+" || exit 1\n"+pager.script)
+		s.addSinks(h, fmt.Sprintf("{name: pager, events: [incident], user: root, script: [/bin/sh, %s, %q]}", h.path("alert.sh"), pager.url))
+	}
+	return &pagedSite{site: s, host: s.backends[len(s.backends)-1], url: pager.url}
 }
 
 // firing returns the severity and the key of each alert, sorted.

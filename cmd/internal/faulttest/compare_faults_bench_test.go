@@ -44,6 +44,7 @@ var (
 	requestsFail = applicationFault("requests-fail", apptest.Failing)
 	requestsDrop = applicationFault("requests-are-dropped", apptest.Dropping)
 	requestsLag  = applicationFault("requests-are-slow", apptest.Slowed)
+	appFails     = together("application-fails", applicationScope, pageFails, requestsFail)
 	workersDie   = applicationFault("slow-requests-kill-workers", apptest.KillingSlow)
 )
 

@@ -42,28 +42,28 @@ var manualScript = regexp.MustCompile("(?s)### Alertmanager\n.*?```sh\n(#!/bin/s
 
 // alertmanager is the real program, with a receiver that records when it would wake a person.
 type alertmanager struct {
-	c    *cluster
-	sink mapping // for the directors
+	c      *cluster
+	url    string
+	script string  // of the manual
+	sink   mapping // for the directors
 
 	mu     sync.Mutex      // guards alerts
 	alerts []time.Duration // the times of the notifications about firing alerts
 }
 
-// startAlertmanager runs it on the observer, for the script in the manual of a release, which it adds to files. It returns nil if that
-// release has no such script.
-func startAlertmanager(c *cluster, release string, files map[string]string) *alertmanager {
-	manual, _ := os.ReadFile(filepath.Join(release, "monitoring.md")) // early releases lack it
+// startAlertmanager runs it on the observer, for the script in monitoring.md in a directory. It returns nil if there is no such
+// script.
+func startAlertmanager(c *cluster, docs string) *alertmanager {
+	manual, _ := os.ReadFile(filepath.Join(docs, "monitoring.md")) // early releases lack it
 	found := manualScript.FindSubmatch(manual)
 	if found == nil {
-		fmt.Printf("compare: omitted: alerts, because the manual in %s has no script for Alertmanager\n", release)
 		return nil
 	}
-	a, dir, observer := &alertmanager{c: c}, c.t.TempDir(), c.world.Machine("observer")
-	files["drover-alertmanager"] = string(found[1])
+	a, dir, observer := &alertmanager{c: c, script: string(found[1])}, c.t.TempDir(), c.world.Machine("observer")
 	c.must(os.WriteFile(dir+"/drover-alertmanager", found[1], 0o755))
 	c.must(yaml.Unmarshal(found[2], &a.sink))
-	url := fmt.Sprintf("http://%s:9093", observer.Host.Interfaces[0].Addresses[0].Addr())
-	a.sink["script"], a.sink["user"] = []string{dir + "/drover-alertmanager", url}, "root"
+	a.url = fmt.Sprintf("http://%s:9093", observer.Host.Interfaces[0].Addresses[0].Addr())
+	a.sink["script"], a.sink["user"] = []string{dir + "/drover-alertmanager", a.url}, "root"
 
 	receiver := &http.Server{Handler: a}
 	c.t.Cleanup(func() { _ = receiver.Close() })
@@ -79,7 +79,7 @@ func startAlertmanager(c *cluster, release string, files map[string]string) *ale
 		"--web.listen-address", ":9093", "--cluster.listen-address", "")
 	daemontest.Start(c.t, cmd, observer.Start)
 	c.await("Alertmanager", func(ctx context.Context) error {
-		probe := exec.CommandContext(ctx, "curl", "-fs", "-o", "/dev/null", url+"/-/ready")
+		probe := exec.CommandContext(ctx, "curl", "-fs", "-o", "/dev/null", a.url+"/-/ready")
 		return errors.Join(observer.Start(probe), probe.Wait())
 	})
 	sysmon.Calm(cmd.Process.Pid)

@@ -34,8 +34,8 @@ type comparedSite struct {
 func (s *comparedSite) hasExtraHosts() bool { return s.kind == noAgents || s.kind == distributed }
 
 var (
-	healthFaults   = []*disturbance{pageFails, pageIsSlow}
-	checkedFaults  = []*disturbance{portCloses, appHangs, pageFails, pageIsSlow, requestsFail, linkDrops, powerFails}
+	healthFaults   = []*disturbance{pageFails, pageIsSlow, appFails}
+	checkedFaults  = []*disturbance{portCloses, appHangs, pageFails, pageIsSlow, appFails, linkDrops, powerFails}
 	directorFaults = tableRows("holder-loses-power", "holder-cut-off", "holder-hangs", "holder-killed", "standby-cut-off",
 		"port-blocked-on-holder", "switch-fails")
 	directorRoutine = tableRows("rolling-upgrade", "promote", "maintenance", "holder-stops", "holder-pauses")

@@ -52,12 +52,21 @@ func newTrialSite(t testing.TB, sd side, cells []*cell) *trialSite {
 		s.watchARP(vip, 500*time.Millisecond)
 	}
 	if kind.paged && cells[0].needsWholeSite() {
-		s.pager = startAlertmanager(s.cluster, sd.files, s.files)
+		s.startPager()
 	}
 	kind.configure(s)
 	s.startDaemons(s.members...)
 	s.awaitService()
 	return s
+}
+
+func (s *trialSite) startPager() {
+	s.pager = startAlertmanager(s.cluster, s.side.files)
+	if s.pager == nil {
+		fmt.Printf("compare: omitted: alerts, because the manual in %s has no script for Alertmanager\n", s.side.files)
+		return
+	}
+	s.files["drover-alertmanager"] = s.pager.script
 }
 
 func (s *trialSite) awaitService() {

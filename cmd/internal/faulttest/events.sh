@@ -24,6 +24,6 @@ for n in $(seq 0 $((shards - 1))); do
   jobs="$jobs $!"
 done
 for job in $jobs; do wait "$job" || status=1; done
-grep -hE -- '--- (PASS|FAIL|SKIP): TestEvents/|--- FAIL: TestCompare/|^compare: ' "$log"-*.log | sort -s -k1,2 | grep . || status=1
+grep -hE -- '--- (PASS|FAIL|SKIP): (TestEvents/|TestAlertmanager)|--- FAIL: TestCompare/|^compare: ' "$log"-*.log | sort -u | grep . || status=1
 echo "The complete output is in $log-*.log."
 exit $status
