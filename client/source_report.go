@@ -24,21 +24,22 @@ type SourceFeedback struct {
 	Agreed        bool                    `json:"agreed"`         // every director receives reports with only these settings
 	InUse         []netip.Addr            `json:"in_use"`         // the probed addresses that other hosts answer for
 	OtherServices []string                `json:"other_services"` // the names that the specification and other sources use
-	Outages       map[string]SourceOutage `json:"outages"`        // by name, the checked services that no real server is known to serve
+	Outages       map[string]SourceOutage `json:"outages"`        // by name, the services that no real server is known to serve
 }
 
 // SourceOutage is why no real server is known to serve a service.
 type SourceOutage struct {
 	_    extensible
 	Code string `json:"code"`
-	Text string `json:"text"` // for OutageFailing, the failure of one real server
+	Text string `json:"text"` // for OutageFailing, the failure of one real server; for OutageRejected, the error of the kernel
 }
 
 // Codes of a [SourceOutage].
 const (
-	OutageChecking = admin.OutageChecking // the first checks are not complete
+	OutageChecking = admin.OutageChecking // the service is not in the kernel yet, or the first checks are not complete
 	OutageIdle     = admin.OutageIdle     // all real servers are drained, or have weight 0
 	OutageFailing  = admin.OutageFailing  // all others fail their checks
+	OutageRejected = admin.OutageRejected // the kernel rejects the service
 )
 
 // ReportSource reports to the responding director that the program of a source runs. Directors of earlier versions return status 404.

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -92,6 +93,9 @@ type table struct {
 	pending  plan.Plan  // changes yet to be made
 	failing  failures
 
+	unloaded          map[string]bool // the modules that have failed to load, by their names in services
+	schedulersChanged chan struct{}   // capacity 1
+
 	fingerprint uint64
 	verified    bool      // the table with this fingerprint was in the desired state
 	listed      time.Time // when the whole table was last listed
@@ -130,6 +134,9 @@ type publishedTable struct {
 	spec        *spec.Spec
 	paths       []PathStatus
 	served      func() map[netip.Addr]bool // servedAddresses, calculated once
+
+	rejected          map[ipvs.Key]error // see rejectedServices
+	missingSchedulers map[ipvs.Key]string
 }
 
 var _ tableState = (*table)(nil)
@@ -155,6 +162,9 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		owned:       make(map[ipvs.Key]struct{}),
 		addresses:   make(map[ipvs.Key]netip.Addr),
 		modules:     make(map[string]bool),
+
+		unloaded:          make(map[string]bool),
+		schedulersChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -293,6 +303,9 @@ func (t *table) reconcile(ctx context.Context) {
 	t.localOnly.inUse.Lock()
 	defer t.localOnly.inUse.Unlock()
 	t.followRoles()
+	if t.isTick() {
+		t.retrySchedulers(ctx)
+	}
 	t.readAndCorrect(ctx)
 }
 
@@ -547,6 +560,7 @@ func (t *table) loadModules(ctx context.Context, ops []plan.Op) {
 		defer cancel()
 		if err := f(ctx, name); err != nil {
 			t.log.Debug("failed to load a kernel module", kind, name, "error", err)
+			t.unloaded[name] = true
 		}
 		t.modules[kind+name] = true // the kernel itself tries again with each service
 	}
@@ -710,7 +724,10 @@ func (t *table) publish() {
 		p.connections, p.counts = t.connections.Active+t.connections.Inactive, t.counts
 	}
 	p.served = sync.OnceValue(p.servedAddresses)
-	t.published.Store(p)
+	p.rejected, p.missingSchedulers = t.rejectedServices()
+	if old := t.published.Swap(p); old != nil && !maps.Equal(old.missingSchedulers, p.missingSchedulers) {
+		wakeup.Signal(t.schedulersChanged)
+	}
 }
 
 // serves reports whether traffic for an address has a destination. This is the case if one of its services is in the kernel, or if it has
@@ -729,9 +746,8 @@ func (p *publishedTable) servedAddresses() map[netip.Addr]bool {
 	out := make(map[netip.Addr]bool)
 	for i := range p.want.Services {
 		w := &p.want.Services[i]
-		a, h := cmp.Or(w.Addr, p.addresses[w.Key]), p.have.Find(w.Key)
-		// A new service can lack its scheduler briefly, or permanently if the kernel does not have it.
-		out[a] = out[a] || h != nil && (h.Scheduler != "none" || w.Scheduler == "none")
+		a := cmp.Or(w.Addr, p.addresses[w.Key])
+		out[a] = out[a] || p.has(w)
 	}
 	return out
 }

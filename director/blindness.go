@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -55,17 +56,22 @@ func (d *Director) blindness() (blind map[string][]string, undecided map[string]
 // movableGroups returns, for each VIP, the group whose holder decides about its real servers. It omits the groups with a floating address,
 // whose connections a move would end. The zero address represents services with the user's own mark.
 func movableGroups(s *spec.Spec, leading string) map[netip.Addr]string {
-	floating, out := make(map[string]bool), make(map[netip.Addr]string)
+	floating, out := make(map[string]bool), groupsOfVIPs(s, leading)
 	for v := range s.FloatingVIPs() {
 		floating[v.Group] = true
 	}
+	maps.DeleteFunc(out, func(_ netip.Addr, group string) bool { return floating[group] })
+	return out
+}
+
+// groupsOfVIPs is like movableGroups, but omits no group.
+func groupsOfVIPs(s *spec.Spec, leading string) map[netip.Addr]string {
+	out := make(map[netip.Addr]string)
 	for _, v := range append([]spec.VIP{{Group: leading}}, s.VIPs...) {
 		if v.IsAnycast() {
 			v.Group = leading
 		}
-		if !floating[v.Group] {
-			out[v.Prefix.Addr()] = v.Group
-		}
+		out[v.Prefix.Addr()] = v.Group
 	}
 	return out
 }
@@ -87,9 +93,5 @@ func blindProblems(director string, findings []crosscheck.Finding) (out []proble
 	return out
 }
 
-// impaired reports whether a tracker of a group fails on this director, or its checks fail although they pass on another one.
-func (d *Director) impaired(group string) bool {
-	blind, _ := d.blindness()
-	_, isBlind := blind[group]
-	return isBlind || gossip.Trackers{List: d.Eligibility.configured.States()}.Penalty(group) > 0
-}
+// impaired reports whether a tracker of a group fails on this director, it is blind, or it lacks a kernel module.
+func (d *Director) impaired(group string) bool { return d.ownTrackers().Penalty(group) > 0 }

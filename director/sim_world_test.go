@@ -55,6 +55,7 @@ type simHost struct {
 	file   string // content of its configuration
 	disk   string
 	kernel *kerneltest.Kernel
+	noIPVS error // see [spec.File]
 	fence  *simFence
 	lives  int
 
@@ -189,6 +190,7 @@ func (w *world) load(name string) *spec.File {
 		f, err = LoadFormerMember(path, h.disk)
 	}
 	w.must(err)
+	f.NoIPVS = h.noIPVS
 	if f.Cluster != nil {
 		f.Cluster.Sync.Enabled = false
 		for i := range f.Cluster.Voters {

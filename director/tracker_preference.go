@@ -55,7 +55,7 @@ type preferenceOptions struct {
 	candidates  func(group, except string) []candidate
 }
 
-// preference applies the optional trackers and blindness to one group.
+// preference applies the optional trackers, blindness and missing kernel modules to one group.
 //
 // A failing optional tracker never makes a director ineligible, because the group would then be without a director until gossip noticed the
 // failure of the better one. Instead, the better director requests a handover, like drover promote.
@@ -90,6 +90,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 		updated := d.Eligibility.watch()
 		trackers, others := d.peers.Trackers(), d.peers.Others()
 		d.Eligibility.configured.SetProven(trackers)
+		d.modules.Store(d.missingModules())
 		own, trials := d.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
 		problems := append(trials, blindProblems(d.Settings.Name, d.crossCheck.Findings())...)
 		if err := errors.Join(gossip.TrackersRecord.Publish(d.Node, own), gossip.Report(d.Node, "trackers", problems...)); err != nil {
@@ -109,6 +110,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 		case <-updated:
 			d.announceSoon() // the announcement has the eligibility
 		case <-d.compared:
+		case <-d.Controller.SchedulersChanged():
 		case <-records:
 		case <-members:
 		case <-poll:
@@ -156,19 +158,29 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 	if theirs := trackers[holder.name]; p.undecided || !slices.Contains(theirs.Blind[p.group], p.name) {
 		holder.penalty -= theirs.BlindPenalty(p.group)
 	}
-	holder.penalty -= own.BlindPenalty(p.group)
-	if p.due(holder.name) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
+	holder.penalty -= own.BlindPenalty(p.group) + own.ModulePenalty(p.group)
+	forModules := trackers[holder.name].ModulePenalty(p.group) > own.ModulePenalty(p.group)
+	if p.due(holder.name, forModules) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
 		p.request(ctx, holder.name, trackers[holder.name])
 	}
 	return true
 }
 
-// due reports whether all delays before a request have passed.
-func (p *preference) due(holder string) bool {
-	next := p.candidates(p.group, holder)
-	first := len(next) == 0 || next[0].name == p.name
+// due reports whether all delays before a request have passed. forModules means that the holder lacks more kernel modules than this
+// director, which may only be because it is the first to apply a new service.
+func (p *preference) due(holder string, forModules bool) bool {
+	var delay time.Duration
+	if forModules {
+		if p.store.Written().NoIPVS != nil {
+			return false
+		}
+		delay = claimDelay
+	}
+	if next := p.candidates(p.group, holder); len(next) > 0 && next[0].name != p.name {
+		delay += claimDelay
+	}
 	_, since, _ := p.roles.Of(p.group)
-	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && (first || time.Since(p.since) >= claimDelay)
+	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && time.Since(p.since) >= delay
 }
 
 // mayRequest reports whether a handover from holder would succeed, and improve anything.
@@ -204,6 +216,9 @@ func (p *preference) request(ctx context.Context, holder string, theirs gossip.T
 	why := "trackers fail: " + strings.Join(names, ", ")
 	if theirs.BlindPenalty(p.group) > 0 {
 		why = "checks of a service fail for all real servers, although they pass here"
+	}
+	if modules := theirs.Modules[p.group]; len(modules) > 0 {
+		why = "kernel lacks " + strings.Join(modules, ", ")
 	}
 	p.events.add(slog.LevelInfo, sink.Tracker, "group %s: requesting a handover from %s, whose %s", p.group, holder, why)
 }

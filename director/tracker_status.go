@@ -39,8 +39,9 @@ func (d *Director) Trackers() []TrackerStatus {
 
 func (d *Director) ownTrackers() gossip.Trackers {
 	blind, _ := d.blindness()
+	modules, _ := d.modules.Load().(map[string][]string)
 	return gossip.Trackers{Priority: d.Settings.Priority, Preempts: d.Settings.PreemptDelay >= 0, List: d.Eligibility.configured.States(),
-		Blind: blind}
+		Blind: blind, Modules: modules}
 }
 
 // activation returns the epoch in which this director serves a group; 0 if it does not, or if role hooks do not run yet.

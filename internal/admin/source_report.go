@@ -15,18 +15,19 @@ type SourceFeedback struct {
 	Agreed        bool                    `json:"agreed" doc:"Whether every director receives reports with only these settings."`
 	InUse         []netip.Addr            `json:"in_use,omitempty" doc:"The addresses of probe that other hosts answer for."`
 	OtherServices []string                `json:"other_services,omitempty" doc:"The names that the specification and other sources use."`
-	Outages       map[string]SourceOutage `json:"outages,omitempty" doc:"By name, the checked services that no real server is known to serve."`
+	Outages       map[string]SourceOutage `json:"outages,omitempty" doc:"By name, the services that no real server is known to serve."`
 }
 
 // SourceOutage is why no real server is known to serve a service.
 type SourceOutage struct {
-	Code string `json:"code" doc:"checking, idle or failing."`
-	Text string `json:"text,omitempty" doc:"For failing, the failure of one real server."`
+	Code string `json:"code" doc:"checking, idle, failing or rejected."`
+	Text string `json:"text,omitempty" doc:"For failing, the failure of one real server. For rejected, the error of the kernel."`
 }
 
 // Codes of a [SourceOutage].
 const (
-	OutageChecking = "checking" // the first checks are not complete
+	OutageChecking = "checking" // the service is not in the kernel yet, or the first checks are not complete
 	OutageIdle     = "idle"     // all real servers are drained, or have weight 0
 	OutageFailing  = "failing"  // all others fail their checks
+	OutageRejected = "rejected" // the kernel rejects the service
 )

@@ -1,6 +1,16 @@
 package gossip
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// Penalties for missing kernel modules. They exceed the weights of trackers, because the services that need a module are certainly down.
+const (
+	schedulerPenalty = 1 << 16
+	ipvsPenalty      = 1 << 24
+)
 
 // Trackers has the state of the trackers in a director's file.
 type Trackers struct {
@@ -9,6 +19,17 @@ type Trackers struct {
 	List     []Tracker `json:"list,omitempty"`
 	// Blind has the groups with a service whose checks all fail on this director, and the directors on which they have last passed.
 	Blind map[string][]string `json:"blind,omitempty"`
+	// Modules has, by group, the kernel modules that its services need and this director lacks: ip_vs, or scheduler modules.
+	Modules map[string][]string `json:"missing_modules,omitempty"`
+}
+
+// ModulePenalty returns the part of [Trackers.Penalty] that is due to missing kernel modules.
+func (t Trackers) ModulePenalty(group string) int {
+	missing := t.Modules[group]
+	if slices.Contains(missing, ipvs.Module) {
+		return ipvsPenalty
+	}
+	return schedulerPenalty * len(missing)
 }
 
 // BlindPenalty returns the part of [Trackers.Penalty] that is due to blindness, which counts like a tracker of weight 1.
@@ -68,5 +89,5 @@ func (t Trackers) Penalty(group string) (sum int) {
 			sum += t.List[i].Weight
 		}
 	}
-	return sum + t.BlindPenalty(group)
+	return sum + t.BlindPenalty(group) + t.ModulePenalty(group)
 }

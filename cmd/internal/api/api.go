@@ -157,6 +157,8 @@ type Member struct {
 	Unfit map[string]string `json:"unfit,omitempty"`
 	// Ineligible has the same reasons with codes, unless the director is of a release without codes.
 	Ineligible map[string]gossip.Ineligibility `json:"ineligible,omitempty"`
+	// MissingModules has the kernel modules that services need and a director lacks. It then ranks below the directors that have them.
+	MissingModules []string `json:"missing_modules,omitempty"`
 	// PreemptionWaits has the reasons why a director does not preempt active ones of lower priority yet.
 	PreemptionWaits []gossip.PreemptionWait `json:"preemption_waits,omitempty"`
 	Spec            *Spec                   `json:"spec,omitempty"`

@@ -403,7 +403,16 @@ func (k *Kernel) Writes() uint64 {
 
 // LoadScheduler implements controller.Table.
 func (k *Kernel) LoadScheduler(_ context.Context, name string) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	return k.load("scheduler", name, "ip_vs_"+name, k.Schedulers)
+}
+
+// SetSchedulers replaces Schedulers while the kernel is in use.
+func (k *Kernel) SetSchedulers(names ...string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.Schedulers = names
 }
 
 // LoadPE implements controller.Table.

@@ -48,7 +48,7 @@ func (s *Server) serveSourceReport(ctx context.Context, r *http.Request) (*admin
 		svc := &f.Spec.Services[i]
 		if siteview.OwnerOf(svc, f.Spec.Sources, written) != name {
 			out.OtherServices = append(out.OtherServices, svc.Name)
-		} else if outage := outageOf(svc, view[svc.Key]); outage.Code != "" {
+		} else if outage := s.outage(svc, view[svc.Key]); outage.Code != "" {
 			out.Outages[svc.Name] = outage
 		}
 	}
@@ -56,6 +56,17 @@ func (s *Server) serveSourceReport(ctx context.Context, r *http.Request) (*admin
 		out.OtherServices = nil
 	}
 	return out, nil
+}
+
+// outage is like [outageOf], but also requires the service to be in the kernel.
+func (s *Server) outage(svc *spec.Service, checked *health.Service) admin.SourceOutage {
+	switch programmed, rejection := s.director.Controller.Programmed(svc.Key); {
+	case rejection != nil:
+		return admin.SourceOutage{Code: admin.OutageRejected, Text: rejection.Error()}
+	case !programmed:
+		return admin.SourceOutage{Code: admin.OutageChecking}
+	}
+	return outageOf(svc, checked)
 }
 
 // outageOf returns why no real server is known to serve a service; the zero value if one does, or if the service has no checks.

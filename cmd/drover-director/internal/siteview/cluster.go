@@ -75,11 +75,12 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 	out.Members = membersOf(d.Node.Members(), o, s.start)
 	out.ID = d.Election.Membership().Identity.Cluster().String()
 	s.addAnnouncements(out.Members)
-	leaving, voters := d.Leaving(), d.Voters()
+	leaving, voters, modules := d.Leaving(), d.Voters(), d.MissingModules()
 	active := make(map[string]string) // by group: the director that announced that it is active
 	for i := range out.Members {
 		x := &out.Members[i]
 		x.Voter, x.Leaving = slices.Contains(voters, x.Name), slices.Contains(leaving, x.Name)
+		x.MissingModules = modules[x.Name]
 		for _, g := range x.Active {
 			active[g] = x.Name
 		}

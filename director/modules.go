@@ -1,0 +1,56 @@
+package director
+
+import (
+	"slices"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// NeedsIPVS reports whether this director runs without IPVS, although the specification or one of its sources has services.
+func (d *Director) NeedsIPVS() bool {
+	f, unfit := d.store.InForce()
+	return f.NoIPVS != nil && (unfit != "" || len(d.missingModules()) > 0)
+}
+
+// missingModules returns the value of [gossip.Trackers].Modules.
+func (d *Director) missingModules() map[string][]string {
+	f, _ := d.store.InForce()
+	out := make(map[string][]string)
+	add := func(group, module string) {
+		group = d.Roles.GroupOf(group)
+		if i, listed := slices.BinarySearch(out[group], module); !listed {
+			out[group] = slices.Insert(out[group], i, module)
+		}
+	}
+	if f.NoIPVS != nil {
+		contents := d.store.Sources().InForce()
+		for _, source := range f.Spec.Sources {
+			if content := contents[source.Name]; content != nil && len(content.Services) > 0 {
+				add(source.Group, ipvs.Module)
+			}
+		}
+	}
+	schedulers := d.Controller.MissingSchedulers()
+	if len(schedulers) == 0 {
+		return out
+	}
+	groups := groupsOfVIPs(&f.Spec, d.Roles.leading())
+	for i := range f.Spec.Services {
+		if svc := &f.Spec.Services[i]; schedulers[svc.Key] != "" && groups[svc.VIP()] != "" {
+			add(groups[svc.VIP()], ipvs.Module+"_"+schedulers[svc.Key])
+		}
+	}
+	return out
+}
+
+// MissingModules returns the kernel modules that the services need and that each live director lacks, sorted.
+func (d *Director) MissingModules() map[string][]string {
+	all, out := d.peers.Trackers(), make(map[string][]string)
+	all[d.Settings.Name] = d.ownTrackers()
+	for name, t := range all {
+		for _, modules := range t.Modules {
+			out[name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(out[name], modules))))
+		}
+	}
+	return out
+}
