@@ -25,7 +25,9 @@ import (
 
 const (
 	nodeLinkName = "node0" // the director's end of the veth to its node
-	probeWindow  = 500 * time.Millisecond
+	// vethPrefix begins the name of the node's end. Calico's method first-found skips such interfaces, but its other methods do not.
+	vethPrefix  = "vethdrv"
+	probeWindow = 500 * time.Millisecond
 	// linkTimeout limits the wait for the kernel to remove the links of the previous container, which had the same MAC address.
 	linkTimeout = 15 * time.Second
 )
@@ -34,6 +36,7 @@ const (
 type uplink struct {
 	link      netlink.Link
 	addresses []netip.Prefix // the primary one first
+	assigned  []netip.Prefix // the same, with the lengths that they have on the interface
 	gateways  []netip.Addr   // of its default routes
 }
 
@@ -59,13 +62,19 @@ func findUplink() (*uplink, error) {
 	u, index := new(uplink), 0
 	for text := range strings.SplitSeq(os.Getenv("NODE_IPS"), ",") {
 		a, _ := netip.ParseAddr(text) // the zero value matches nothing
+		on := func(link int) int {
+			return slices.IndexFunc(list, func(x netlink.Addr) bool { return x.LinkIndex == link && addrOf(x.IP) == a })
+		}
 		i := slices.IndexFunc(list, func(x netlink.Addr) bool {
 			// The address itself may lack a subnet, such as the VIP of kube-vip.
 			bits, all := x.Mask.Size()
-			return bits < all && x.Contains(a.AsSlice()) && (index == 0 || index == x.LinkIndex) &&
-				slices.ContainsFunc(list, func(y netlink.Addr) bool { return y.LinkIndex == x.LinkIndex && addrOf(y.IP) == a })
+			inSubnet := bits < all && x.Contains(a.AsSlice())
+			hasAddresses := (index == 0 || index == x.LinkIndex) && on(x.LinkIndex) >= 0
+			return inSubnet && hasAddresses && !isDirectorsVeth(x.LinkIndex)
 		})
 		if i >= 0 {
+			assigned, _ := list[on(list[i].LinkIndex)].Mask.Size()
+			u.assigned = append(u.assigned, netip.PrefixFrom(a, assigned))
 			bits, _ := list[i].Mask.Size()
 			u.addresses, index = append(u.addresses, netip.PrefixFrom(a, bits)), list[i].LinkIndex
 		}
@@ -88,6 +97,13 @@ func findUplink() (*uplink, error) {
 		}
 	}
 	return u, nil
+}
+
+// isDirectorsVeth reports whether an interface only has copies of the node's addresses, or has just been removed.
+func isDirectorsVeth(index int) bool {
+	link, err := netlink.LinkByIndex(index)
+	_, removed := errors.AsType[netlink.LinkNotFoundError](err)
+	return removed || (err == nil && strings.HasPrefix(link.Attrs().Name, vethPrefix))
 }
 
 // gateway returns the gateway for the family of an address; the zero value if there is none.
@@ -126,11 +142,12 @@ func observeSite(ctx context.Context) *site {
 	return s
 }
 
-// match returns the addresses of a director that are in the subnets of the node, and the node's addresses in those subnets.
+// match returns the addresses of a director that are in the subnets of the node, and the node's addresses in those subnets. The
+// latter keep their lengths, because programs such as Calico take the node's subnet from the newest interface that has its address.
 func (u *uplink) match(addresses []netip.Addr) (own, node []netip.Prefix) {
 	for _, a := range addresses {
 		if i := slices.IndexFunc(u.addresses, func(p netip.Prefix) bool { return p.Contains(a) }); i >= 0 {
-			own, node = append(own, netip.PrefixFrom(a, u.addresses[i].Bits())), append(node, single(u.addresses[i].Addr()))
+			own, node = append(own, netip.PrefixFrom(a, u.addresses[i].Bits())), append(node, u.assigned[i])
 		}
 	}
 	return own, node
@@ -166,6 +183,7 @@ func newNetwork(ctx context.Context, addresses []netip.Addr) (*network, error) {
 		n.close()
 		return nil, err
 	}
+	_ = n.bypassBridge(u) // the director still serves without it, and reconcile reports the error
 	return n, nil
 }
 
@@ -190,7 +208,7 @@ func (n *network) extend(ctx context.Context, addresses []netip.Addr) error {
 	if len(own) == 0 {
 		return nil
 	}
-	err := errors.Join(configure(vethName(n.own), node, own), n.within(func() error { return configureLinks(ctx, n.uplink, own, node) }))
+	err := errors.Join(configureVeth(vethName(n.own), node, own), n.within(func() error { return configureLinks(ctx, n.uplink, own, node) }))
 	if err == nil {
 		n.own, n.node = append(n.own, own...), append(n.node, node...)
 	}
@@ -205,6 +223,9 @@ func (n *network) close() {
 		}
 	}
 	n.inside.Close()
+	if n.bridged {
+		_ = removeBridgeRule(vethName(n.own)) // it only matches frames for this director
+	}
 	_ = n.namespace.Close()
 }
 
@@ -238,13 +259,9 @@ func restoreNamespaceAfter(f func() error) error {
 // createLinks creates a macvlan to the network, and a veth to the node, because a macvlan cannot reach its own parent. A second macvlan
 // would answer for the node's address with another MAC address.
 func createLinks(u *uplink, inside netns.NsHandle, own, node []netip.Prefix) error {
-	id := sha256.Sum256(own[0].Addr().AsSlice())
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.ParentIndex, attrs.Namespace = linkName, u.link.Attrs().Index, netlink.NsFd(inside)
-	attrs.HardwareAddr = append(net.HardwareAddr{0x02, 0x44}, id[:4]...)
-	if own[0].Addr().Is4() {
-		copy(attrs.HardwareAddr[2:], own[0].Addr().AsSlice())
-	}
+	attrs.HardwareAddr = directorMAC(own)
 	if err := whileBusy(func() error { return netlink.LinkAdd(&netlink.Macvlan{LinkAttrs: attrs}) }); err != nil {
 		return fmt.Errorf("failed to create a macvlan on %s (it must be Ethernet, and the node needs the module macvlan): %w", u.name(), err)
 	}
@@ -260,7 +277,7 @@ func createLinks(u *uplink, inside netns.NsHandle, own, node []netip.Prefix) err
 		err = loosenReversePath(attrs.Name)
 	}
 	if err == nil {
-		err = configure(attrs.Name, node, own)
+		err = configureVeth(attrs.Name, node, own)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to create the link between the director and its node: %w", err)
@@ -268,10 +285,20 @@ func createLinks(u *uplink, inside netns.NsHandle, own, node []netip.Prefix) err
 	return nil
 }
 
-// vethName returns the name of the node's end of the veth. Calico skips the prefix when it detects the node's subnet.
+// directorMAC returns the address of the macvlan.
+func directorMAC(own []netip.Prefix) net.HardwareAddr {
+	id := sha256.Sum256(own[0].Addr().AsSlice())
+	mac := append(net.HardwareAddr{0x02, 0x44}, id[:4]...)
+	if own[0].Addr().Is4() {
+		copy(mac[2:], own[0].Addr().AsSlice())
+	}
+	return mac
+}
+
+// vethName returns the name of the node's end of the veth.
 func vethName(own []netip.Prefix) string {
 	id := sha256.Sum256(own[0].Addr().AsSlice())
-	return fmt.Sprintf("vethdrv%x", id[:3])
+	return fmt.Sprintf("%s%x", vethPrefix, id[:3])
 }
 
 // loosenReversePath lets clients' packets arrive on the veth, although their replies leave through the uplink.
@@ -286,6 +313,29 @@ func whileBusy(change func() error) error {
 			return err
 		}
 	}
+}
+
+// configureVeth configures the node's end of the veth. The copies of the node's addresses must attract no traffic for their subnets.
+func configureVeth(name string, node, own []netip.Prefix) error {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return err
+	}
+	err = configure(name, nil, own)
+	for _, p := range node {
+		a := &netlink.Addr{IPNet: ipNet(p), Flags: unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE}
+		err = errors.Join(err, netlink.AddrReplace(link, a))
+	}
+	// IPv4 adds a route for the broadcast address of the subnet regardless.
+	filter := &netlink.Route{LinkIndex: link.Attrs().Index, Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_BROADCAST}
+	broadcasts, listErr := dump.All(func() ([]netlink.Route, error) {
+		return netlink.RouteListFiltered(netlink.FAMILY_V4, filter, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE|netlink.RT_FILTER_TYPE)
+	})
+	for _, r := range broadcasts {
+		r.Flags = 0 // the kernel rejects the flag linkdown that it has reported
+		err = errors.Join(err, netlink.RouteDel(&r))
+	}
+	return errors.Join(err, listErr)
 }
 
 // configure starts a link with some addresses, and routes to the addresses of peers.

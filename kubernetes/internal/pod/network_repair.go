@@ -20,6 +20,7 @@ type network struct {
 	inside    *netlink.Handle // of the director's namespace
 	namespace netns.NsHandle
 	own, node []netip.Prefix
+	bridged   bool // the node may have the rule of bypassBridge
 }
 
 // reconcile undoes the changes of udev and network managers, and follows the gateways and the MTU of the node.
@@ -43,7 +44,7 @@ func (n *network) reconcile() error {
 	if err == nil {
 		n.uplink = u
 	}
-	return err
+	return errors.Join(err, n.bypassBridge(u))
 }
 
 func setMTU(h *netlink.Handle, name string, mtu int) error {
@@ -62,7 +63,7 @@ func (n *network) restoreRoutes(veth string) error {
 	}
 	for _, p := range n.own {
 		if hop, _ := hostaddr.NextHop(nil, p.Addr(), netip.Addr{}); hop.Link != link.Attrs().Index {
-			return configure(veth, n.node, n.own)
+			return configureVeth(veth, n.node, n.own)
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func TestNetworkIsRepaired(t *testing.T) {
 	for _, tc := range []struct{ fault, show, want string }{
 		{"echo 1 >/proc/sys/net/ipv4/conf/$0/rp_filter", "cat /proc/sys/net/ipv4/conf/$0/rp_filter", "2"},
 		{"ip link set $0 down", "ip route get 10.0.0.254", "dev veth"},
-		{"ip address flush $0", "ip address show $0", "10.0.0.11/32"},
+		{"ip address flush $0", "ip address show $0", "10.0.0.11/24"},
 		{"ip link set eth0 mtu 9000", "ip link show $0", "mtu 9000"},
 	} {
 		sh(tc.fault)
@@ -115,5 +115,33 @@ func TestNodeAddressWithoutSubnet(t *testing.T) {
 	t.Setenv("NODE_IPS", "10.0.0.9")
 	if u, err := findUplink(); err != nil || u.addresses[0].String() != "10.0.0.9/24" {
 		t.Errorf("got %v, %v", u, err)
+	}
+}
+
+func TestVethKeepsTheSubnets(t *testing.T) {
+	n, sh := newNode(t)
+	if err := n.extend(t.Context(), []netip.Addr{netip.MustParseAddr("fd00::254")}); err != nil {
+		t.Fatal(err)
+	}
+	for _, fault := range []string{"true", "ip link set $0 down"} {
+		sh(fault)
+		if err := n.reconcile(); err != nil {
+			t.Fatal(err)
+		}
+		if got := sh("ip address show $0"); !strings.Contains(got, "10.0.0.11/24") || !strings.Contains(got, "fd00::11/64") {
+			t.Errorf("after %s, the addresses are: %s", fault, got)
+		}
+		got := sh("ip -4 route show table all dev $0; ip -6 route show dev $0")
+		if strings.Contains(got, "10.0.0.0/24") || strings.Contains(got, "broadcast") || strings.Contains(got, "fd00::/64") {
+			t.Errorf("after %s, the routes are: %s", fault, got)
+		}
+	}
+	sh("ip address del fd00::11/64 dev eth0; ip address add fd00::11/128 dev eth0 nodad; ip address add fd00::12/64 dev eth0 nodad")
+	u, err := findUplink()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if own, node := u.match([]netip.Addr{netip.MustParseAddr("fd00::254")}); own[0].Bits() != 64 || node[0].Bits() != 128 {
+		t.Errorf("with an address from DHCPv6, the director has %v, and the veth %v", own, node)
 	}
 }
