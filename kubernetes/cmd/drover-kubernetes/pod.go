@@ -63,7 +63,7 @@ func runContainer(ctx context.Context, name string, c *config.Config, log *slog.
 	if err := serveHTTP(ctx, net.JoinHostPort(node, strconv.Itoa(values.Port)), newPodHandler(controller.state, monitor), log); err != nil {
 		return err
 	}
-	go monitor.Run(ctx)
+	go monitor.Run(ctx, func() string { return controller.state().Outage })
 	return controller.run(ctx)
 }
 
@@ -155,7 +155,8 @@ func podMetrics(summary func() pod.Summary) []prometheus.Collector {
 	number := map[bool]float64{true: 1}
 	return []prometheus.Collector{
 		gauge("director", "Whether this pod runs a director.", func() float64 { return number[summary().Director] }),
-		gauge("serving", "Whether any director serves.", func() float64 { return number[summary().Serving] }),
+		gauge("serving", "Whether a director is active, can program the Services, and has nodes for them.",
+			func() float64 { return number[summary().Serving] }),
 		gauge("redundant", "Whether the Services survive the loss of any one node.", func() float64 { return number[summary().Redundant] }),
 		gauge("api_server", "Whether this pod can use the API server. Services only change while a director's pod can.",
 			func() float64 { return number[!summary().NoAPIServer] }),

@@ -91,8 +91,8 @@ func (c *Client) Nodes(ctx context.Context, selector map[string]string) (map[str
 
 func podNode(object *corev1.Node, selector map[string]string) pod.Node {
 	n := convertNode(object, labels.SelectorFromSet(selector))
-	return pod.Node{Exists: true, Ready: !n.Unready, Selected: n.Selected, Leaving: beingDeleted(object), Avoided: n.Cordoned || n.Leaving,
-		Zone: object.Labels[corev1.LabelTopologyZone], Address: cmp.Or(slices.Concat(n.Internal, n.External)...)}
+	return pod.Node{Exists: true, Ready: !n.Unready, Selected: n.Selected, Leaving: beingDeleted(object), Cordoned: n.Cordoned,
+		Excluded: n.Leaving, Zone: object.Labels[corev1.LabelTopologyZone], Address: cmp.Or(slices.Concat(n.Internal, n.External)...)}
 }
 
 // CountNodes implements [pod.Cluster].

@@ -196,8 +196,8 @@ func (c *claim) addEntries(in *Input, probe check) {
 	for _, address := range c.served {
 		for _, p := range c.Ports {
 			// The rules of kube-proxy keep working while it restarts, so connections stay, and so do the nodes if all of them fail.
-			x := service{Address: address, Port: p.Number, Protocol: strings.ToLower(p.Protocol), Scheduler: "wrr", Checks: [1]check{probe},
-				Health: health{OnFail: "weight_0", PanicThreshold: 99}}
+			x := service{Address: address, Port: p.Number, Protocol: strings.ToLower(p.Protocol), Scheduler: Scheduler,
+				Checks: [1]check{probe}, Health: health{OnFail: "weight_0", PanicThreshold: 99}}
 			x.Name = fmt.Sprintf("%s.%s-%d", namePrefix(c.Service), x.Protocol, p.Number)
 			if address.Is6() {
 				x.Name += ".v6"

@@ -27,11 +27,15 @@ func (e Event) Confirms() bool {
 	return e.Reason == Ensured || e.Reason == Deleted || e.Reason == Redundant
 }
 
+const nodeRequirements = "a node needs an %s InternalIP or ExternalIP in a subnet of the directors, must match node_selector, and must " +
+	"not be excluded from load balancers"
+
 // Outage is why no node is known to serve a service of the source.
 type Outage struct {
 	Checking bool   // the first checks are not complete
 	Idle     bool   // nodes pass their check, but have no pods
-	Failure  string // otherwise, a failed check
+	Rejected bool   // the kernel of the director rejects the service
+	Failure  string // the error of the kernel, or a failed check
 }
 
 // events returns the warnings about a Service, and the confirmation that it is served once the director has observed that.
@@ -44,9 +48,10 @@ func (c *claim) events(in *Input, servers *serverLists, probe check) (out []Even
 		switch f := familyOf(s.Address); {
 		case in.Skipped[s.Name] != "":
 			c.warn("the director skips %s: %s", s.Name, in.Skipped[s.Name])
-		case !slices.ContainsFunc(servers.of(&s), func(s realServer) bool { return !s.Drain }):
-			why = fmt.Sprintf("a node needs an %s InternalIP or ExternalIP in a subnet of the directors, must match node_selector, and must "+
-				"not be excluded from load balancers", f)
+		case outage.Rejected:
+			outages = append(outages, fmt.Sprintf("the active director cannot program %s: %s", s.Address, outage.Failure))
+		case !servers.usable(&s):
+			why = fmt.Sprintf(nodeRequirements, f)
 		case outage.Checking || in.Outages != nil && !slices.ContainsFunc(c.running, s.equal):
 			observed = false
 		case outage.Idle && c.HealthPort == 0: // the director has not applied the end of a drain yet
@@ -75,6 +80,23 @@ func (c *claim) events(in *Input, servers *serverLists, probe check) (out []Even
 		out = append(out, Event{c.Object, Ensured, text})
 	}
 	return out
+}
+
+// totalOutage returns why the director can serve none of some services, whatever their pods do; "" if it can, or if there are none.
+func totalOutage(in *Input, services []service, servers *serverLists) (why string) {
+	for i := range slices.Backward(services) {
+		switch s := &services[i]; {
+		case in.Skipped[s.Name] != "":
+			why = "the active director skips them: " + in.Skipped[s.Name]
+		case in.Outages[s.Name].Rejected:
+			why = "the active director cannot program them: " + in.Outages[s.Name].Failure
+		case !servers.usable(s):
+			why = fmt.Sprintf(nodeRequirements, familyOf(s.Address))
+		default:
+			return ""
+		}
+	}
+	return why
 }
 
 // checkRemark explains why the nodes have another check than the settings request; "" if they do not.

@@ -26,6 +26,11 @@ func (l *serverLists) of(s *service) []realServer {
 	return l.cluster[familyOf(s.Address)]
 }
 
+// usable reports whether any node may get new connections of a service.
+func (l *serverLists) usable(s *service) bool {
+	return slices.ContainsFunc(l.of(s), func(r realServer) bool { return !r.Drain })
+}
+
 // nodeAddress is an address at which a node can get traffic.
 type nodeAddress struct {
 	*Node

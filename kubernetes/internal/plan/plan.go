@@ -26,6 +26,9 @@ func familyOf(a netip.Addr) Family {
 	return IPv6
 }
 
+// Scheduler is the IPVS scheduler of all Services.
+const Scheduler = "wrr"
+
 // Object identifies a Service or a Node.
 type Object struct{ Kind, Namespace, Name, UID string }
 
@@ -122,6 +125,7 @@ type Plan struct {
 	Unchecked []string // the names of these services
 	Statuses  []Status
 	Events    []Event
+	Outage    string // why none of the Services can be served, whatever their pods do; "" if one can, or if there are none
 }
 
 // Make returns the desired state. The result does not depend on the order of Services and Nodes.
@@ -159,6 +163,7 @@ func Make(in *Input) Plan {
 		}
 		p.Events = append(p.Events, c.events(in, servers, probe)...)
 	}
+	p.Outage = totalOutage(in, next, servers)
 	p.release(in, running)
 	slices.SortStableFunc(p.Statuses, func(a, b Status) int { return compareObjects(a.Object, b.Object) })
 	slices.SortStableFunc(p.Events, func(a, b Event) int { return compareObjects(a.Object, b.Object) })

@@ -328,6 +328,36 @@ func TestHeldServiceLeavesRemovedRange(t *testing.T) {
 	}
 }
 
+func TestTotalOutage(t *testing.T) {
+	const a, b = "default.a.tcp-80", "default.b.tcp-80"
+	exclude := func(in *Input) {
+		for i := range in.Nodes {
+			in.Nodes[i].Leaving = true
+		}
+	}
+	for name, x := range map[string]struct {
+		change func(*Input)
+		want   string
+	}{
+		"no pods":         {func(in *Input) { in.Outages = map[string]Outage{a: {Idle: true}, b: {Failure: "status 503"}} }, ""},
+		"one is rejected": {func(in *Input) { in.Outages = map[string]Outage{a: {Rejected: true}} }, ""},
+		"all are":         {func(in *Input) { in.Outages = map[string]Outage{a: {Rejected: true}, b: {Rejected: true}} }, "cannot program"},
+		"all are skipped": {func(in *Input) { in.Skipped = map[string]string{a: "no IPVS", b: "no IPVS"} }, "no IPVS"},
+		"no nodes":        {exclude, "not be excluded"},
+		"nor Services":    {func(in *Input) { exclude(in); in.Services = nil }, ""},
+	} {
+		in := site()
+		in.Ranges = prefixes("10.0.0.128/31")
+		in.add("a", "")
+		in.add("b", "")
+		settle(t, in)
+		x.change(in)
+		if got := settle(t, in).Outage; !strings.Contains(got, x.want) || (got == "") != (x.want == "") {
+			t.Errorf("%s: got %q, want %q", name, got, x.want)
+		}
+	}
+}
+
 func TestEventsFollowHealth(t *testing.T) {
 	for _, x := range []struct {
 		name    string
@@ -338,6 +368,8 @@ func TestEventsFollowHealth(t *testing.T) {
 		{"not checked yet", map[string]Outage{"default.a.tcp-80": {Checking: true}}, "[]"},
 		{"no pods", map[string]Outage{"default.a.tcp-80": {Idle: true}}, "UnAvailableLoadBalancer no node can serve 10.0.0.128: external"},
 		{"the end of a drain, with the policy Cluster", map[string]Outage{"default.a.tcp-80": {Idle: true}}, "[]"},
+		{"the kernel rejects it", map[string]Outage{"default.a.tcp-80": {Rejected: true, Failure: "no wrr"}},
+			"[{default/a UnAvailableLoadBalancer the active director cannot program 10.0.0.128: no wrr}]"},
 		{"checks fail", map[string]Outage{"default.a.tcp-80": {Failure: "n1: timeout"}}, "none passes its check: n1: timeout}]"},
 	} {
 		t.Run(x.name, func(t *testing.T) {

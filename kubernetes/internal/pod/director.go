@@ -14,6 +14,8 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/config/iprange"
+	"github.com/drover-lb/drover/ipvs"
+	"github.com/drover-lb/drover/kubernetes/internal/plan"
 )
 
 const (
@@ -115,6 +117,8 @@ type memberState struct {
 	Name, State string
 	Behind      bool
 	Unfit       map[string]string
+	// MissingModules has the kernel modules that the services need, and the director lacks.
+	MissingModules []string `json:"missing_modules"`
 }
 
 func (d *director) state(ctx context.Context) *clusterState {
@@ -146,6 +150,29 @@ func (c *clusterState) reachesOthersThan(nodes []string) bool {
 	})
 }
 
+func (c *clusterState) missingModules(name string) []string {
+	if i := slices.IndexFunc(c.Members, func(m memberState) bool { return m.Name == name }); i >= 0 {
+		return c.Members[i].MissingModules
+	}
+	return nil
+}
+
+// missingModule returns the kernel module without which a director cannot program the Services; "" if it lacks none.
+func (c *clusterState) missingModule(name string) string {
+	for _, module := range []string{ipvs.Module, ipvs.Module + "_" + plan.Scheduler} {
+		if slices.Contains(c.missingModules(name), module) {
+			return module
+		}
+	}
+	return ""
+}
+
+// lessCapable reports whether the directors rank one of them below another one because of its kernel modules.
+func (c *clusterState) lessCapable(name, than string) bool {
+	own, theirs := c.missingModules(name), c.missingModules(than)
+	return !slices.Contains(theirs, ipvs.Module) && (slices.Contains(own, ipvs.Module) || len(own) > len(theirs))
+}
+
 // hasVoters reports whether the directors on some nodes are the only voters in force.
 func (c *clusterState) hasVoters(nodes []string) bool {
 	g := &c.Groups[0]
@@ -157,7 +184,8 @@ func (c *clusterState) hasVoters(nodes []string) bool {
 func (c *clusterState) redundant() bool {
 	g := &c.Groups[0]
 	standby := slices.ContainsFunc(c.Members, func(m memberState) bool {
-		return m.State == "alive" && m.Name != g.Active && len(m.Unfit) == 0
+		eligible := m.State == "alive" && len(m.Unfit) == 0
+		return eligible && m.Name != g.Active && !c.lessCapable(m.Name, g.Active)
 	})
 	return standby && (c.priorityMode() || 2*(len(filter(g.Voters, c.reaches))-1) > len(g.Voters))
 }

@@ -29,6 +29,8 @@ const (
 	listPasses = 5
 )
 
+const loadModules = "load ip_vs and ip_vs_" + plan.Scheduler + " on the nodes, now and at boot"
+
 // problem is an event without its object.
 type problem struct{ Reason, Message string }
 
@@ -39,6 +41,10 @@ func describe(st *status, c *clusterState, s *Summary) problem {
 	if len(missing) > 0 {
 		state += ", with no response from " + strings.Join(missing, ", ")
 	}
+	lacking := filter(st.Voters, func(node string) bool { return c.missingModule(directorName(node)) != "" })
+	if len(lacking) > 0 {
+		state += ", with kernel modules missing on " + strings.Join(lacking, ", ")
+	}
 	const (
 		outage = "no director serves the Services: "
 		risk   = "the loss of one node would stop all Services: "
@@ -47,12 +53,16 @@ func describe(st *status, c *clusterState, s *Summary) problem {
 	switch {
 	case len(st.Voters) == 0:
 		return problem{noDirector, outage + "no ready node matches the values nodes, nodeSelector and addresses"}
+	case s.Outage != "":
+		return problem{noDirector, outage + s.Outage}
 	case !s.Serving && len(missing) > 0:
 		return problem{noDirector, outage + state + "; restore their pods, or delete the Nodes that will not return"}
 	case !s.Serving:
 		return problem{noDirector, outage + state + "; run drover status in one of their pods"}
 	case s.Redundant:
 		return problem{plan.Redundant, "the Services survive the loss of any one node: " + state}
+	case len(lacking) > 0:
+		return problem{noRedundancy, risk + state + "; " + loadModules}
 	case slices.ContainsFunc(missing, func(node string) bool { return st.Nodes[node].Exists }):
 		return problem{noRedundancy, risk + state + "; restore their pods, or delete their Nodes and " + add}
 	case len(st.Voters)-len(missing) == 1:

@@ -20,7 +20,7 @@ import (
 const (
 	// SummaryPath is where each pod serves its [Summary] to the others.
 	SummaryPath = "/pod/summary"
-	maxSummary  = 1 << 10
+	maxSummary  = 4 << 10
 	// joinTimeout limits how long a new pod is not ready because it expects to become a voter.
 	joinTimeout = 45 * time.Second
 )
@@ -57,11 +57,13 @@ func ControllerSettings() string {
 type Summary struct {
 	Director  bool `json:"director"`  // this pod runs one
 	Active    bool `json:"active"`    // that director serves
-	Serving   bool `json:"serving"`   // any director serves
+	Serving   bool `json:"serving"`   // a director is active, and Outage is empty
 	Redundant bool `json:"redundant"` // a director would serve after the loss of any one node
 	Problems  int  `json:"problems"`  // with the values or this pod
 
 	NoAPIServer bool `json:"no_api_server,omitzero"` // this pod cannot use it
+	// Outage is why the active director serves no Service, whatever their pods do.
+	Outage string `json:"outage,omitzero"`
 }
 
 // Monitor reports the state of the directors to Kubernetes.
@@ -87,26 +89,43 @@ func NewMonitor(r Recorder, v *Values, log *slog.Logger) (*Monitor, error) {
 // Summary returns the last observation.
 func (m *Monitor) Summary() Summary { return *m.summary.Load() }
 
-// Run updates the summary and records events until ctx ends.
-func (m *Monitor) Run(ctx context.Context) {
+// Run updates the summary and records events until ctx ends. outage returns the value of [plan.Plan].Outage in this pod.
+func (m *Monitor) Run(ctx context.Context, outage func() string) {
 	for interval := changeInterval; pause(ctx, interval); {
 		st, c := readStatus(), new(clusterState)
 		interval = max(st.Interval, followInterval)
 		if st.Director {
 			c, interval = m.director.state(ctx), followInterval
 		}
-		s := &Summary{Director: st.Director, Active: c.active(), Serving: c.active() || c.hasLeader(), Problems: len(st.Problems)}
-		s.Redundant, s.NoAPIServer = s.Serving && c.redundant(), st.NoAPIServer
-		reports := s.Active
-		if !s.Serving && st.Known {
-			reports = m.askVoters(ctx, st, s)
-		}
+		s, reports := m.summarize(ctx, st, c, outage())
 		m.summary.Store(s)
 		if reports {
 			st.Problems = append(st.Problems, describe(st, c, s))
 		}
 		m.events.write(ctx, time.Now(), st)
 	}
+}
+
+// summarize returns the state of the directors, and whether this pod must record it as an event.
+func (m *Monitor) summarize(ctx context.Context, st *status, c *clusterState, outage string) (s *Summary, reports bool) {
+	s = &Summary{Director: st.Director, Active: c.active(), Problems: len(st.Problems), NoAPIServer: st.NoAPIServer}
+	if !s.Active && !c.hasLeader() {
+		return s, st.Known && m.askVoters(ctx, st, s)
+	}
+	holder := c.Groups[0].Active
+	i := slices.IndexFunc(st.Voters, func(node string) bool { return directorName(node) == holder })
+	switch module := c.missingModule(holder); {
+	case module != "":
+		s.Outage = fmt.Sprintf("the active director, %s, lacks the kernel module %s: %s", holder, module, loadModules)
+	case s.Active:
+		s.Outage = outage
+	case i >= 0:
+		peer, _ := askPeer(ctx, st.Nodes[st.Voters[i]].Address, m.port) // behind a firewall, only that pod reports its outage
+		s.Outage = peer.Outage
+	}
+	s.Serving = s.Outage == ""
+	s.Redundant = s.Serving && c.redundant()
+	return s, s.Active
 }
 
 // askVoters completes the summary of a pod that knows no active director, which may be due to a partition. It returns whether this pod
@@ -121,7 +140,7 @@ func (m *Monitor) askVoters(ctx context.Context, st *status, s *Summary) (report
 		}
 		switch peer, err := askPeer(ctx, n.Address, m.port); {
 		case peer.Active:
-			s.Serving, s.Redundant = true, peer.Redundant
+			s.Serving, s.Redundant, s.Outage = peer.Serving, peer.Redundant, peer.Outage
 			return false
 		case err == nil:
 			reports = reports && st.Director && m.node < node
@@ -166,6 +185,8 @@ func (m *Monitor) Ready(ctx context.Context, check func(context.Context) error) 
 		err = errors.New("no node runs a director yet: see the events of the DaemonSet")
 	case st.Joining && time.Since(m.started) < joinTimeout:
 		err = errors.New("the director is joining the others")
+	case st.Director && m.Summary().Outage != "": // the director cannot hold the addresses, which a new pod would not change
+		err = m.director.state(ctx).joined(st.Voters)
 	case st.Director:
 		err = cmp.Or(m.director.state(ctx).joined(st.Voters), check(ctx))
 	}

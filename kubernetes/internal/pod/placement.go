@@ -7,8 +7,24 @@ import (
 
 // This file decides which of the permitted nodes run directors.
 
-// avoids reports whether a director should only run on a node as a last resort. The value nodes overrides that.
-func (p *planner) avoids(n Node) bool { return n.Avoided && len(p.values.Nodes) == 0 }
+// aversion rates a node as the place of a director; 0 is best. A cordoned node is about to stop, whereas an excluded one is not.
+func (n Node) aversion() int {
+	switch {
+	case n.Cordoned || n.Leaving:
+		return 2
+	case n.Excluded:
+		return 1
+	}
+	return 0
+}
+
+// aversion is like [Node.aversion], but the value nodes overrides it.
+func (p *planner) aversion(n Node) int {
+	if len(p.values.Nodes) > 0 {
+		return 0
+	}
+	return n.aversion()
+}
 
 // rivals returns the members that take precedence over this pod, which is not a voter.
 func (p *planner) rivals() []string {
@@ -19,10 +35,8 @@ func (p *planner) rivals() []string {
 		switch {
 		case !p.fit(node), abandoned && p.isVoter(node), isMember && !p.isVoter(node):
 			return false
-		case p.avoids(p.nodes[node]):
-			return p.avoids(p.nodes[p.self])
 		}
-		return true
+		return p.aversion(p.nodes[node]) <= p.aversion(p.nodes[p.self])
 	})
 }
 
@@ -31,9 +45,7 @@ func (p *planner) hasVacancy() bool { return len(filter(p.Voters, p.fit)) < p.si
 
 // drawback rates a node as a further voter in addition to some members; 0 is best.
 func (p *planner) drawback(n Node, members []string) (out int) {
-	if p.avoids(n) {
-		out += 2
-	}
+	out = 2 * p.aversion(n)
 	if n.Zone != "" && slices.ContainsFunc(members, func(other string) bool { return p.nodes[other].Zone == n.Zone }) {
 		out++
 	}
@@ -56,17 +68,30 @@ func (p *planner) yields(rivals []string) bool {
 	return false
 }
 
-// byPreference moves the avoided nodes to the end, and among them the voters that do not respond.
+// byPreference sorts nodes by their aversion. Among cordoned or excluded nodes, those whose director does not respond come last, but a
+// joining one still precedes every worse node.
 func (p *planner) byPreference(nodes []string) []string {
 	rank := func(node string) int {
-		switch {
-		case !p.avoids(p.nodes[node]):
-			return 0
-		case p.director.reaches(node):
-			return 1
+		switch aversion := p.aversion(p.nodes[node]); {
+		case node == p.self && p.indispensable():
+			return -1
+		case aversion == 0 || p.director.reaches(node):
+			return 2 * aversion
+		default:
+			return 2*aversion + 1
 		}
-		return 2
 	}
 	slices.SortStableFunc(nodes, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	return nodes
+}
+
+// indispensable reports whether this director must stay, because others lack its kernel modules and no voter on a better node has them.
+// Whether a spare has them is unknown until its director runs.
+func (p *planner) indispensable() bool {
+	lacks := func(node string) bool { return p.director.lessCapable(directorName(node), directorName(p.self)) }
+	relieves := func(node string) bool {
+		canServe := p.fit(node) && p.director.reaches(node) && !lacks(node)
+		return canServe && p.aversion(p.nodes[node]) < p.aversion(p.nodes[p.self])
+	}
+	return slices.ContainsFunc(p.Voters, lacks) && !slices.ContainsFunc(p.Voters, relieves)
 }

@@ -15,7 +15,9 @@ func TestSparesJoinByPreference(t *testing.T) {
 		return n
 	}
 	cordoned := ready
-	cordoned.Avoided = true
+	cordoned.Cordoned = true
+	excluded := ready
+	excluded.Excluded = true
 	for _, row := range []struct {
 		name, voters string // a voter's name is also its zone
 		self, other  Node   // other is another spare
@@ -25,6 +27,11 @@ func TestSparesJoinByPreference(t *testing.T) {
 		{name: "no vacancy", voters: "b c d", self: ready, want: "never"},
 		{name: "a cordoned voter", voters: "b c d:cordoned", self: ready, want: "at once"},
 		{name: "the spare is cordoned too", voters: "b c d:cordoned", self: cordoned, want: "never"},
+		{name: "the spare is excluded", voters: "b c d:cordoned", self: excluded, want: "at once"},
+		{name: "the voter is excluded too", voters: "b c d:excluded", self: excluded, want: "never"},
+		{name: "only the voter is excluded", voters: "b c d:excluded", self: ready, want: "at once"},
+		{name: "a cordoned spare for an excluded voter", voters: "b c d:excluded", self: cordoned, want: "never"},
+		{name: "a cordoned spare yields to an excluded one", voters: "b c", self: cordoned, other: excluded, want: "later"},
 		{name: "the only spare is cordoned", voters: "b c", self: cordoned, want: "at once"},
 		{name: "a better spare", voters: "b c", self: cordoned, other: in("b"), want: "later"},
 		{name: "a new zone", voters: "b c", self: in("x"), other: in("y"), want: "at once"},
@@ -83,7 +90,8 @@ func TestIsolatedNodeFoundsNoCluster(t *testing.T) {
 }
 
 func TestTakeoverReason(t *testing.T) {
-	ready, cordoned := Node{Ready: true}, Node{Ready: true, Avoided: true}
+	ready, cordoned := Node{Ready: true}, Node{Ready: true, Cordoned: true}
+	excluded := Node{Ready: true, Excluded: true}
 	for _, row := range []struct {
 		name              string
 		holder, own       Node
@@ -97,6 +105,8 @@ func TestTakeoverReason(t *testing.T) {
 		{name: "both are cordoned", holder: cordoned, own: cordoned},
 		{name: "no API server", holder: ready, own: cordoned, noAPI: true, want: "API server"},
 		{name: "unready behind a firewall", own: ready, firewalled: true, want: "not ready"},
+		{name: "a cordon is worse than an exclusion", holder: cordoned, own: excluded, want: "cordoned"},
+		{name: "an exclusion is better than a cordon", holder: excluded, own: cordoned},
 		{name: "cordoned", holder: cordoned, own: ready, want: "cordoned"},
 	} {
 		got := takeoverReason("a", row.holder, row.own, Summary{NoAPIServer: row.noAPI}, !row.firewalled)

@@ -55,7 +55,8 @@ type Node struct {
 	Exists, Ready bool
 	Selected      bool // it matches nodeSelector
 	Leaving       bool // it is about to be deleted
-	Avoided       bool // it is cordoned, or excluded from load balancers
+	Cordoned      bool
+	Excluded      bool // from load balancers
 	Zone          string
 	Address       netip.Addr
 }

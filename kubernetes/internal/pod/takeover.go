@@ -15,7 +15,8 @@ func (s *supervisor) relieve(ctx context.Context) {
 	r, why := s.record, ""
 	turn := slices.Index(r.Voters, s.node)
 	holders := r.members(func(node string) bool { return directorName(node) == s.state.Groups[0].Active && node != s.node })
-	if turn >= 0 && len(holders) == 1 && s.state.hasLeader() {
+	mayRelieve := turn >= 0 && !s.state.lessCapable(directorName(s.node), s.state.Groups[0].Active)
+	if mayRelieve && len(holders) == 1 && s.state.hasLeader() {
 		summary, err := askPeer(ctx, s.nodes[holders[0]].Address, uint16(s.values.Port))
 		why = takeoverReason(holders[0], s.nodes[holders[0]], s.nodes[s.node], summary, err == nil)
 	}
@@ -40,7 +41,7 @@ func takeoverReason(name string, holder, own Node, summary Summary, responded bo
 	case !own.Ready:
 	case !responded && !holder.Ready:
 		return fmt.Sprintf("node %s is not ready", name)
-	case holder.Avoided && !own.Avoided:
+	case holder.aversion() > own.aversion():
 		return fmt.Sprintf("node %s is cordoned, or excluded from load balancers", name)
 	}
 	return ""

@@ -25,7 +25,7 @@ func testPlanner(voters, candidates string) *planner {
 			p.nodes[name], m.Addresses[0] = Node{Exists: true, Selected: true}, netip.MustParseAddr("10.0.0.252")
 		default:
 			p.nodes[name] = Node{Exists: true, Ready: state != "off", Selected: state != "unselected", Leaving: state == "leaving",
-				Avoided: state == "cordoned"}
+				Cordoned: state == "cordoned", Excluded: state == "excluded"}
 		}
 		p.Members[name] = m
 		if i < len(strings.Fields(voters)) {
@@ -34,7 +34,11 @@ func testPlanner(voters, candidates string) *planner {
 	}
 	p.settle()
 	for _, name := range filter(p.Voters, func(name string) bool { return p.nodes[name].Ready }) {
-		p.director.Members = append(p.director.Members, memberState{Name: name, State: "alive"})
+		m := memberState{Name: name, State: "alive"}
+		if slices.Contains(strings.Fields(voters), name+":noipvs") {
+			m.MissingModules = []string{"ip_vs"}
+		}
+		p.director.Members = append(p.director.Members, m)
 	}
 	if 2*len(p.director.Members) > len(p.Voters) && !strings.Contains(voters, "blank") {
 		p.director.Groups[0] = groupState{Role: "active", Active: "a", Voters: p.Voters}
@@ -62,6 +66,11 @@ func TestVotersFollowTheNodes(t *testing.T) {
 		{"an unready minority with keep", "a b c:off", "", "", "keep", "a b c"},
 		{"cordoned nodes", "a b:cordoned c:cordoned", "d e", "", "", "a d e"},
 		{"one successor for two cordoned nodes", "a b:cordoned c:cordoned", "d", "", "", "a b d"},
+		{"two drained workers", "a b:cordoned c:cordoned", "d:excluded e:excluded", "", "", "a d e"},
+		{"the workers return", "a b:excluded c:excluded", "d e", "", "", "a d e"},
+		{"the last director with IPVS", "a:cordoned b:noipvs c:noipvs", "d", "", "", "a b c"},
+		{"the last two with IPVS", "a:cordoned b:cordoned c:noipvs", "d e", "", "", "a c d"},
+		{"another one has IPVS", "a:cordoned b c:noipvs", "d", "", "", "b c d"},
 		{"a cordoned successor", "a b c:cordoned", "d:cordoned", "", "", "a b c"},
 		{"it is better than none", "a b c:deleted", "d:cordoned", "", "", "a b d"},
 		{"only cordoned nodes", "", "a:cordoned b:cordoned c:cordoned", "", "", "a b c anew"},

@@ -65,7 +65,8 @@ func addFeedback(in *plan.Input, f *client.SourceFeedback) {
 		in.Taken[name] = true
 	}
 	for name, o := range f.Outages {
-		in.Outages[name] = plan.Outage{Checking: o.Code == client.OutageChecking, Idle: o.Code == client.OutageIdle, Failure: o.Text}
+		in.Outages[name] = plan.Outage{Checking: o.Code == client.OutageChecking, Idle: o.Code == client.OutageIdle,
+			Rejected: o.Code == client.OutageRejected, Failure: o.Text}
 	}
 }
 
@@ -202,7 +203,7 @@ func (t *term) releaseAddresses(f *client.SourceFeedback) {
 
 // unapplied returns the events of a plan whose source was not written: Services that wait for it get the error, and nothing is confirmed.
 func unapplied(p plan.Plan, err error) plan.Plan {
-	out := plan.Plan{Events: slices.DeleteFunc(p.Events, plan.Event.Confirms)}
+	out := plan.Plan{Events: slices.DeleteFunc(p.Events, plan.Event.Confirms), Outage: p.Outage}
 	waiting := p.Changed
 	for _, s := range p.Statuses {
 		if !slices.Contains(p.Changed, s.Object) {

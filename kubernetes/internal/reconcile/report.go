@@ -30,6 +30,7 @@ type State struct {
 	// Pending, Unavailable and Served count the managed Services at the last pass: those without an address, those that are not known to be
 	// served, and the others.
 	Pending, Unavailable, Served int
+	Outage                       string // see [plan.Plan]; "" unless Active is set
 }
 
 // State returns the state of the loop. Any goroutine may call it.
@@ -44,6 +45,9 @@ func (l *Loop) finishStep(passed bool, err error) {
 	l.mu.Lock()
 	s, before := &l.state, l.state.Err
 	s.Active, s.Stepped, s.Err = l.term != nil, time.Now(), err
+	if !s.Active {
+		s.Outage = ""
+	}
 	if before == nil {
 		s.FailingSince = s.Stepped
 	}
@@ -72,7 +76,7 @@ func (l *Loop) countServices(services []plan.Service, p *plan.Plan) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.state
-	s.Pending, s.Unavailable, s.Served = 0, 0, 0
+	s.Pending, s.Unavailable, s.Served, s.Outage = 0, 0, 0, p.Outage
 	for i := range services {
 		switch x := &services[i]; {
 		case !x.Managed:
