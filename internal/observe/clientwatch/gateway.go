@@ -130,6 +130,7 @@ func (c *pathCheck) checkUnwatched() {
 			paths = append(paths, fmt.Sprintf("from gateway %s to %s", r.Gateway, vip))
 		case r.Kind == echo.FromVIP && r.Gateway.IsValid():
 			paths = append(paths, fmt.Sprintf("from %s to gateway %s", vip, r.Gateway))
+		case r.Kind == echo.ToServer && c.index.spec.InSource(vip): // healthy nodes of Kubernetes return no such echoes
 		case r.Kind == echo.ToServer && c.servingAt(vip, r.Server) != nil:
 			paths = append(paths, "from other directors to "+r.Server.String())
 		}

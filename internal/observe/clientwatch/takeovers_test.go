@@ -1,10 +1,12 @@
 package clientwatch
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
@@ -55,6 +57,19 @@ func TestUnwatchedPathIsANotice(t *testing.T) {
 	m.expect("", 0)
 	if !slices.ContainsFunc(m.problems, func(p gossip.Problem) bool { return p.Code == problem.NotWatched.Code }) {
 		t.Errorf("got %+v", m.problems)
+	}
+}
+
+func TestServersOfSourcesNeedNotReturnEchoes(t *testing.T) {
+	for _, sources := range [][]spec.Source{nil, {{Name: "k8s", Addresses: []netip.Prefix{netip.PrefixFrom(vip, 32)}}}} {
+		m := newSimulation(t, threeServers)
+		m.index.spec.Sources = sources
+		m.setEchoes("gateway=ok to=ok tunnel=unverified", "gateway=ok to=ok")
+		m.expect("", 0)
+		notice := slices.ContainsFunc(m.problems, func(p gossip.Problem) bool { return p.Code == problem.NotWatched.Code })
+		if notice != (sources == nil) {
+			t.Errorf("with the sources %v: got %+v", sources, m.problems)
+		}
 	}
 }
 

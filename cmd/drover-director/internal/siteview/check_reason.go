@@ -54,6 +54,9 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause)
 	closed := cause == health.CauseRefused || cause == health.CauseNotListening
 	atVIP := cause == health.CauseNotListening || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.Path != spec.PathRIP })
 	port, last := cmp.Or(r.Port, svc.FirstPort()), cmp.Or(v.local.lastCheck(r.DestKey), &health.LastCheck{})
+	if len(svc.Checks) == 1 && cause == health.CauseRefused {
+		port = cmp.Or(svc.Checks[0].Port, port) // such as the health port of kube-proxy
+	}
 	switch {
 	case closed && atVIP && r.Forward == ipvs.DirectRoute:
 		return fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes",

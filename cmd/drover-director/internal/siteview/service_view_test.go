@@ -328,4 +328,8 @@ func TestAdviceForRefusedCheckOfOwnAddress(t *testing.T) {
 	if got := new(view).remedy(svc, &svc.RealServers[0], health.CauseRefused); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	svc.Checks[0].Port = 10256
+	if got := new(view).remedy(svc, &svc.RealServers[0], health.CauseRefused); !strings.Contains(got, "port 10256") {
+		t.Errorf("for a check of another port: %q", got)
+	}
 }

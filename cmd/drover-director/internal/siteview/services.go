@@ -63,15 +63,23 @@ func (s *Reader) streamServices(ctx context.Context, list lister, peers PeerSet)
 	if err != nil {
 		return nil, nil, err
 	}
+	return head, s.servicesWithOwners(v), nil
+}
+
+// servicesWithOwners returns a function like [view.eachService] that also applies [setOwner].
+func (s *Reader) servicesWithOwners(v *view) func(func(*api.Service)) {
+	if len(v.base.Sources) == 0 {
+		return v.eachService
+	}
 	written := s.director.Specification.Written().Spec.Addresses()
-	return head, func(f func(*api.Service)) {
+	return func(f func(*api.Service)) {
 		i := 0
 		v.eachService(func(svc *api.Service) {
 			setOwner(svc, OwnerOf(&v.base.Services[i], v.base.Sources, written))
 			f(svc)
 			i++
 		})
-	}, nil
+	}
 }
 
 func collectServices(head *api.Services, each func(func(*api.Service)), err error) (*api.Services, error) {

@@ -106,7 +106,7 @@ func (s *Reader) survey(ctx context.Context, list lister, observers ...ServiceOb
 		return nil, 0, err
 	}
 	site.Tally = new(verdict.Tally)
-	v.eachService(func(svc *api.Service) {
+	s.servicesWithOwners(v)(func(svc *api.Service) {
 		servers += len(svc.Servers)
 		site.Tally.Add(svc)
 		for _, observer := range observers {
