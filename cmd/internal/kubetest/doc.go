@@ -10,7 +10,8 @@
 // its node, and the tests write the EndpointSlices. Each test has its own network, mounts and processes, which end with it.
 //
 // The tests of the chart run its pods in further namespaces, without IPVS, and observe a floating address. $DROVER_FORMER has the programs
-// and the chart of the previous release.
+// and the chart of the previous release. TestChartOnAnOverlay instead runs whole nodes in the kernel $DROVER_UML_FIREWALL, which has
+// iptables.
 //
 // $KUBE is the directory of etcd, kube-apiserver, kube-proxy and kubectl, $DROVER the program drover next to the other programs
 // including drover-kubernetes, and $DROVER_UML the kernel. The flag -proxy-mode selects the mode of kube-proxy, and -logs keeps the logs.
