@@ -24,7 +24,12 @@ func TestChartOnAnOverlay(t *testing.T) {
 			c.awaitVoters("k1 k2 k3")
 			allPods("redundant 1")
 		})
-		c.step("with Services, it does", func() {
+		c.step("a pod on a bridge reports that it lacks nftables", func() {
+			c.awaitEvent("drover", "on a bridge .*load the modules nf_tables and nft_ct")
+			c.guest("modprobe -a nf_tables nft_ct")
+			allPods("problems 0")
+		})
+		c.step("with Services, a kernel without IPVS raises an alert", func() {
 			c.exposePods("local", local, "Local", 1, 2, 3)
 			c.exposePods("cluster", cluster, "Cluster", 3)
 			allPods("serving 0")

@@ -1,13 +1,14 @@
 #!/bin/bash
 # overlay.sh DIR runs in user-mode Linux. It starts the nodes k1 to k3, each with kube-proxy, the containers of the chart, and a pod behind
-# a VXLAN overlay like flannel's. k1 and k2 have their addresses on a bridge. The kernel lacks IPVS, and loads no module by itself.
+# a VXLAN overlay like flannel's. k1 and k2 have their addresses on a bridge. The kernel lacks IPVS and nftables, and loads no
+# module by itself.
 set -eu
 dir=$1
 . "$dir/overlay.env"
 export PATH=/run/bin:$PATH GOGC=400 GODEBUG=asyncpreemptoff=1
 
 start_kernel() {
-	modprobe -a veth bridge br_netfilter macvlan vxlan dummy nf_conntrack nf_conntrack_netlink nf_tables nft_ct iptable_{filter,nat,mangle} \
+	modprobe -a veth bridge br_netfilter macvlan vxlan dummy nf_conntrack nf_conntrack_netlink iptable_{filter,nat,mangle} \
 		ipt_REJECT xt_{comment,conntrack,mark,addrtype,statistic,nat,tcpudp,MASQUERADE} cls_bpf sch_ingress
 	for module in $(grep -o '^ip_vs_[a-z_]*' /proc/modules) $(grep -ow '^ip_vs' /proc/modules); do rmmod "$module"; done
 	echo >/proc/sys/kernel/modprobe
