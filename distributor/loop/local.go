@@ -26,13 +26,17 @@ func (c *Conn) Local() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
+// An idle connection ends if no keepalive probe is answered between the first one and the limit of [Conn.DetectLoss]. The probes start
+// early and follow closely, so that it survives almost as long an outage as a busy one. Both values are seconds.
+const firstLossProbe, lossProbeInterval = 2, 1
+
 // DetectLoss makes the kernel close the connection if the peer has acknowledged nothing for d, even while the connection is idle. This
 // detects peers that disappear without closing the connection.
 func (c *Conn) DetectLoss(d time.Duration) error {
 	for _, o := range []struct{ level, name, value int }{
 		{unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1},
-		{unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(d / time.Second)},
-		{unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, max(int(d/time.Second)/3, 1)},
+		{unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, firstLossProbe},
+		{unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, lossProbeInterval},
 		{unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d / time.Millisecond)},
 	} {
 		if err := unix.SetsockoptInt(int(c.fd), o.level, o.name, o.value); err != nil {
