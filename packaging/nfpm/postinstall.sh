@@ -18,6 +18,11 @@ active_units() {
   done
 }
 
+# version_of PID: run the program of a process, but only if root owns it, because an unprivileged daemon can execute a file of its own
+version_of() {
+  { [ "$(stat -L -c %u /proc/self/fd/3)" = 0 ] && timeout 10 /proc/self/fd/3 --version; } 3<"/proc/$1/exe"
+}
+
 # report UNIT...: print the version of each process, whose program the package may have replaced
 report() {
   line=
@@ -25,7 +30,7 @@ report() {
     state="is not running"
     if systemctl is-active --quiet "$unit"; then
       pid=$(systemctl show --property MainPID --value "$unit") || pid=
-      version=$(timeout 10 "/proc/${pid:-0}/exe" --version 2>/dev/null) || version=
+      version=$(version_of "${pid:-0}" 2>/dev/null) || version=
       state="runs in version ${version##* }"
       [ -n "$version" ] || state="runs in an unknown version"
     fi
