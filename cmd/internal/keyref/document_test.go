@@ -188,6 +188,10 @@ func effectiveDirector(f *spec.File) *spec.File {
 	}
 	f.Warnings = nil
 	effectiveHTTP(&f.HTTP, web.DefaultDirector)
+	for i := range f.Spec.Services {
+		s := &f.Spec.Services[i]
+		s.TimingOmitted = s.ToleratesShortFaults() // its only effect
+	}
 	if f.Cluster != nil {
 		f.Cluster.Sync.Group = cmp.Or(f.Cluster.Sync.Group, netip.MustParseAddr("224.0.0.81")) // as in the kernel
 		for _, t := range f.Cluster.Trackers {
