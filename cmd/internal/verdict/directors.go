@@ -271,9 +271,12 @@ func (s *Site) checkNotices(r *report) {
 	}
 	for i := range c.Notify {
 		if n := &c.Notify[i]; !n.Failing.IsZero() {
-			r.add(problem.Remark, problem.Details{Text: fmt.Sprintf(
-				"notifications to %s have been failing for %s (%s), with %d queued and %d dropped", n.Name,
-				s.age(n.Failing), n.Error, n.Queued, n.Dropped)})
+			p := problem.Details{Text: fmt.Sprintf("notifications to %s have been failing for %s (%s), with %d queued and %d dropped",
+				n.Name, s.age(n.Failing), n.Error, n.Queued, n.Dropped)}
+			if n.Queued == 0 { // no retry would end this state
+				p.Fix = "repair the sink, and run drover notify test"
+			}
+			r.add(problem.Remark, p)
 		}
 	}
 	for _, name := range l.Strangers {
