@@ -1,10 +1,12 @@
 package incident
 
 import (
+	"fmt"
 	"log/slog"
 	"testing"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestHandoverWithEmptyQueuesSendsNothing(t *testing.T) {
@@ -151,4 +153,31 @@ func TestDirectorThatWasDownReopensNothing(t *testing.T) {
 	s.restart(s.d2)
 	s.run(60)
 	s.expect()
+}
+
+func TestManyEndsAtOnce(t *testing.T) {
+	const n = maxEnds + 10
+	for _, sinkFails := range []bool{false, true} {
+		s := newSite(t)
+		s.d2.sink = ""
+		var problems []api.Problem
+		for i := range n {
+			problems = append(problems, problem.CertificateExpires.New(problem.Details{Subject: fmt.Sprint(i, ".pem")}))
+			s.run(20, problems...)
+		}
+		s.sent, s.d1.rejected = nil, sinkFails
+		s.run(600)
+		s.d1.rejected = false
+		s.run(60)
+		ended := make(map[string]bool)
+		for _, e := range s.sent {
+			ended[e.Key] = true
+		}
+		if len(ended) != n || len(s.sent) != n {
+			t.Errorf("%d messages have ended %d of %d incidents", len(s.sent), len(ended), n)
+		}
+		if kept := len(s.d1.ledger.incidents); kept != maxEnds {
+			t.Errorf("%d ends are kept", kept)
+		}
+	}
 }

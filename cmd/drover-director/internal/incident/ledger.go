@@ -20,6 +20,8 @@ const (
 	// An end is remembered so that it prevails over the copy of a director that was down: for keepEnds, and at most maxEnds of them.
 	keepEnds = settings.MaxForgetAfter
 	maxEnds  = 50
+	// maxOwedEnds replaces maxEnds for those that a sink or another director may still need. A sink queues as many events.
+	maxOwedEnds = 1000
 	// recentEnds is how long an end is repeated after a failover, even if all sinks have accepted it.
 	recentEnds = 5 * time.Minute
 )
@@ -153,7 +155,12 @@ func (l *ledger) trim(now time.Time) {
 			continue
 		}
 		ends++
-		if ends > maxEnds || now.Sub(in.Ended) > keepEnds {
+		age, limit := now.Sub(in.Ended), maxEnds
+		undelivered := slices.ContainsFunc(in.Audience, func(sink string) bool { return !slices.Contains(in.Delivered, sink) })
+		if age <= recentEnds || (undelivered && age <= maxEndAge) {
+			limit = maxOwedEnds
+		}
+		if ends > limit || age > keepEnds {
 			delete(l.incidents, in.Key)
 		}
 	}
