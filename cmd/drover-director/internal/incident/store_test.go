@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -71,6 +72,37 @@ func TestUpgradedStandbyLeavesNewIncidentsToTheSender(t *testing.T) {
 	s.active = "d2"
 	s.run(4, down("mx1"))
 	s.expect("d2 open host/mx1")
+}
+
+func TestKeysOfALostSenderOf09(t *testing.T) {
+	for name, c := range map[string]struct {
+		takeover func(s *site)
+		want     []string
+	}{
+		"is lost":           {func(s *site) { s.failed = []string{"d1"} }, []string{"host/mx1", "service/mail"}},
+		"ends its own keys": {func(*site) {}, nil},
+		"is upgraded":       {func(s *site) { s.start(s.d1, []byte("[]")) }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.d1.legacy, s.d1.published = true, nil
+			s.start(s.d2, []byte("[]"))
+			s.run(20, certificate)
+			s.run(60) // d1 ends that one
+			failures := []api.Problem{down("mx1"), down("mx2"), serviceDown("mail")}
+			s.run(60, failures...)
+			s.active = "d2"
+			c.takeover(s)
+			s.run(600, failures...)
+			s.expect("d2 open outage/service/mail")
+			s.run(60, down("mx2"))
+			want := []string{"d2 open host/mx2", "d2 resolved outage/service/mail"}
+			for _, key := range c.want {
+				want = append(want, "d2 resolved "+key)
+			}
+			s.expect(want...)
+		})
+	}
 }
 
 // Release 0.9 ends each element with a peak whose problems it does not find.
