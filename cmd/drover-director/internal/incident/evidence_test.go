@@ -132,6 +132,22 @@ func TestVanishedServerThatIsReplaced(t *testing.T) {
 	s.expect("d2 open host/mx1")
 }
 
+// Instances that are replaced get new names, so their list would grow forever.
+func TestReplacedServerIsForgotten(t *testing.T) {
+	s := newSite(t)
+	s.failed = []string{"mx1"}
+	s.run(60, down("mx1"))
+	s.services["mail"] = append(s.services["mail"], "mx3")
+	s.run(60, down("mx1"))
+	s.forgotten = s.failed
+	s.run(60, down("mx1")) // after a restart, only the pool remembers it
+	s.expect("d1 open host/mx1", "d1 resolved host/mx1")
+	s.run(4)
+	if names := s.d2.tracker.replacedServers(); len(names) > 0 {
+		t.Errorf("it remembers %v", names)
+	}
+}
+
 func TestProblemDoesNotEndWithTheNodeThatReportsIt(t *testing.T) {
 	s := newSite(t)
 	s.run(60, problem.Storage.New(problem.Details{Node: "mx1"}))
