@@ -209,6 +209,7 @@ func TestPageInABrowser(t *testing.T) {
 			{"calm", "Healthy: 2 of 2 VIPs served, 3 of 3 services in", "d1 holds 10.0.0.100, 10.0.0.101"},
 			{"takeover", "Critical: 2 VIPs not served", "its lease has not expired yet"},
 			{"down", "Critical: 3 services out", "d2 holds 10.0.0.100, 10.0.0.101"},
+			{"down", "Critical: 3 services out", "outage/service/web+2 service web serves no clients"},
 			{"pool-down", "Critical: 1 pool out", "static 0 of 1 up"},
 			{"empty", "nothing is configured", "No services are defined yet."},
 			{"alone", "Healthy: ", "10.0.0.1\t● established"},
