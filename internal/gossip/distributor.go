@@ -43,6 +43,8 @@ type PoolState struct {
 	Down       int    `json:"down,omitempty"` // down or ejected, not merely drained
 	MinServers int    `json:"min_servers,omitempty"`
 	Unused     bool   `json:"unused,omitempty"` // nothing sends requests to it
+	// Failing is set if at least half of the recent requests had the status 5xx.
+	Failing bool `json:"failing,omitempty"`
 	// P50 and P99 are quantiles of the duration of recent requests, with two significant digits; 0 without requests.
 	P50 float64 `json:"p50_seconds,omitempty"`
 	P99 float64 `json:"p99_seconds,omitempty"`

@@ -58,6 +58,9 @@ func symptomsOf(f *finding, known []string) []string {
 
 // isReportedBy reports whether a problem disappears with its node, although that repairs nothing.
 func (v *inventory) isReportedBy(f *finding) bool {
+	if f.overdue { // only a running director announces its maintenance
+		return f.Is(problem.StandbyUnavailable)
+	}
 	aboutAbsence := f.Is(problem.StandbyUnavailable, problem.DistributorDown) || f.Is(ofVIPs...) || f.Is(ofServices...)
 	endsWithFailover := f.isOutage() && !f.OfCertificate()
 	return !aboutAbsence && !endsWithFailover && v.hosts.alive(f.Node)
@@ -104,7 +107,9 @@ func (v *inventory) observe(w *watch, e *entry) outcome {
 		o = v.observeServer(w)
 	case w.Reporter != "":
 		o = v.observeReporter(w.Reporter)
-	case e.isOutage() && !c.Serves:
+	case !c.Serves && (e.isOutage() || e.Is(ofServices...)): // an outage hides the lesser problems of its service
+		return outcome{}
+	case c.HasFaulty && e.Is(problem.NoRedundancy):
 		return outcome{}
 	}
 	for _, code := range w.Symptoms {
@@ -160,7 +165,9 @@ func (v *inventory) disproves(code string, w *watch) bool {
 	if err != nil { // a distributor has seen requests fail
 		return w.Pool == "" || slices.ContainsFunc(v.distributors, func(m *api.Member) bool {
 			rates := m.Distributor.Requests
-			return m.State == cluster.Alive.String() && (rates[w.Pool] > 0 || len(rates) == gossip.MaxRates)
+			hasRequests := rates[w.Pool] > 0 || len(rates) == gossip.MaxRates
+			fails := slices.ContainsFunc(m.Distributor.PoolStates, func(p gossip.PoolState) bool { return p.Name == w.Pool && p.Failing })
+			return m.State == cluster.Alive.String() && hasRequests && !fails
 		})
 	}
 	clients := v.Clients()
@@ -179,6 +186,8 @@ func awaitedBy(in *incident) string {
 		return ""
 	}
 	switch w := &in.Problems[0]; {
+	case w.Code == problem.NoRedundancy.Code:
+		return cmp.Or(w.Service, w.Pool) + " has redundancy again"
 	case w.Server != "":
 		return fmt.Sprintf("%s serves again, is replaced, or is deleted with drover server delete %[1]s", w.Server)
 	case w.Reporter != "":

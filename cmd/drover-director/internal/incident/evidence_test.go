@@ -148,6 +148,35 @@ func TestReplacedServerIsForgotten(t *testing.T) {
 	}
 }
 
+func TestFailuresDoNotEndALackOfRedundancy(t *testing.T) {
+	s := newSite(t)
+	s.run(60, shortage)
+	s.drained = []string{"web1", "web2", "web3"}
+	s.run(600, outage)
+	s.drained = nil
+	s.run(60, shortage)
+	s.expect("d1 open service/web", webFails, "d1 resolved outage/service/web")
+	s.run(60, down("web3"))
+	s.expect("d1 open host/web3")
+	s.run(20)
+	s.expect("d1 resolved host/web3", "d1 resolved service/web")
+}
+
+func TestOverdueMaintenanceDoesNotEndWithItsDirector(t *testing.T) {
+	s := newSite(t)
+	s.planned = true
+	standby := problem.StandbyUnavailable.New(problem.Details{Node: "d2", Text: "d2 is in maintenance"})
+	s.inMaintenance = true
+	s.run(3660, standby)
+	s.inMaintenance, s.failed = false, []string{"d2"} // a stopped director announces no maintenance
+	s.run(120, standby)
+	s.inMaintenance, s.failed = true, nil
+	s.run(3660, standby)
+	s.expect("d1 open host/d2")
+	s.run(20)
+	s.expect("d1 resolved host/d2")
+}
+
 func TestProblemDoesNotEndWithTheNodeThatReportsIt(t *testing.T) {
 	s := newSite(t)
 	s.run(60, problem.Storage.New(problem.Details{Node: "mx1"}))
@@ -186,6 +215,7 @@ func TestEvidenceOfDistributors(t *testing.T) {
 	pool := func(serving, down int) []gossip.PoolState {
 		return []gossip.PoolState{{Name: "shop", Servers: serving + down, Serving: serving, Down: down}}
 	}
+	errors := []gossip.PoolState{{Name: "shop", Servers: 2, Serving: 2, Failing: true}}
 	rates, drained := map[string]float64{"shop": 1}, map[string]string{"shop/app1": "off"}
 	for name, c := range map[string]struct {
 		w                  watch
@@ -197,6 +227,7 @@ func TestEvidenceOfDistributors(t *testing.T) {
 		"distributor is down": {watch{Pool: "shop"}, "left", "alive", gossip.Distributing{PoolStates: pool(1, 1)}, false},
 		"no requests":         {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0)}, false},
 		"requests":            {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0), Requests: rates}, true},
+		"requests fail":       {failing, "alive", "alive", gossip.Distributing{PoolStates: errors, Requests: rates}, false},
 		"member serves":       {server, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0)}, true},
 		"member is drained":   {server, "alive", "alive", gossip.Distributing{PoolStates: pool(1, 0), Out: drained}, false},
 		"member has left":     {server, "alive", "left", gossip.Distributing{PoolStates: pool(1, 0)}, false},

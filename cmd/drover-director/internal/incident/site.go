@@ -36,9 +36,10 @@ type Work interface {
 
 // Capacity describes a service or a pool.
 type Capacity struct {
-	Serves  bool
-	Size    int // real servers, without the members that have left
-	Working int // those that have not failed
+	Serves    bool
+	Size      int  // real servers, without the members that have left
+	Working   int  // those that have not failed
+	HasFaulty bool // the verdict reports a failed real server, instead of a lack of redundancy
 }
 
 // Services has the capacities of the services, by name.
@@ -53,7 +54,9 @@ func (s Services) Add(svc *api.Service) {
 			continue
 		}
 		c.Size++
-		if condition := api.ConditionOf(d); !d.Failing() && !condition.Faulty() && condition != api.Waiting {
+		condition := api.ConditionOf(d)
+		c.HasFaulty = c.HasFaulty || condition.Faulty()
+		if !d.Failing() && !condition.Faulty() && condition != api.Waiting {
 			c.Working++
 		}
 	}
@@ -116,7 +119,8 @@ func (v *inventory) capacity(w *watch) (c Capacity, exists bool) {
 		case !alive:
 		case i >= 0 && (first || states[i].Servers-states[i].Down < c.Working):
 			p := &states[i]
-			c, first = Capacity{Serves: p.Serving > 0 || p.Unused, Size: p.Servers, Working: p.Servers - p.Down}, false
+			c = Capacity{Serves: p.Serving > 0 || p.Unused, Size: p.Servers, Working: p.Servers - p.Down, HasFaulty: p.Down > 0}
+			first = false
 		case first && len(states) == gossip.MaxRates: // pools without a serving server come first
 			c.Serves, exists = true, true
 		}

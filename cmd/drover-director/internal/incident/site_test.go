@@ -69,6 +69,8 @@ type site struct {
 	unserved  []string                 // the same for some VIPs
 	isolated  map[string][]api.Problem // the problems of a director that is cut off from the others
 	sent      []notify.Event
+
+	inMaintenance bool // an unavailable standby is
 }
 
 func newSite(t *testing.T) *site {
@@ -123,7 +125,9 @@ func (s *site) cluster(node string) *api.Cluster {
 
 func (s *site) Explains(p *api.Problem) bool { return s.planned && p.Severity == problem.Degraded }
 
-func (s *site) Overdue(p *api.Problem) (api.Problem, bool) { return *p, p.Is(problem.NoRedundancy) }
+func (s *site) Overdue(p *api.Problem) (api.Problem, bool) {
+	return *p, p.Is(problem.NoRedundancy) || (s.inMaintenance && p.Is(problem.StandbyUnavailable))
+}
 
 // survey returns what a director finds, apart from its cluster.
 func (s *site) survey(problems []api.Problem) Site {

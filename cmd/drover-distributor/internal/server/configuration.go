@@ -245,7 +245,7 @@ func (s *site) learn(ctx context.Context) {
 	d.Certificates = slices.Concat(s.reporter.lastObserved().fileWarnings(), failures, notices)
 	d.Requests = s.rates.at(time.Now(), func() []stats.Totals { return s.proxy.Stats().Read().Pools })
 	pools := s.reporter.pools()
-	d.PoolStates = poolStates(pools, s.rates.latency, s.reporter.view.Load().file.UnusedPools())
+	d.PoolStates = poolStates(pools, &s.rates, s.reporter.view.Load().file.UnusedPools())
 	for _, p := range pools {
 		d.Pools++
 		for _, x := range p.Servers {

@@ -23,6 +23,8 @@ type rates struct {
 
 	times   map[string]stats.Times
 	latency map[string][2]float64 // p50 and p99 in seconds, for the same period as last
+	errors  map[string]uint64     // responses with the status 5xx so far
+	failing map[string]bool       // at least half of the requests of that period had one
 }
 
 // at returns the current rates. It calls read only if rateTime has passed. Pools without requests are omitted.
@@ -33,10 +35,12 @@ func (r *rates) at(now time.Time, read func() []stats.Totals) map[string]float64
 	}
 	count := map[string]uint64{}
 	var out map[string]float64
-	before := r.times
+	before, errorsBefore := r.times, r.errors
+	r.errors, r.failing = map[string]uint64{}, map[string]bool{}
 	r.times, r.latency = map[string]stats.Times{}, map[string][2]float64{}
 	for _, p := range read() {
 		count[p.Name], r.times[p.Name] = p.Times.Count, p.Times
+		r.errors[p.Name] = p.Classes[5]
 		was, known := r.count[p.Name]
 		if !known || p.Times.Count <= was || len(out) == gossip.MaxRates {
 			continue
@@ -45,6 +49,7 @@ func (r *rates) at(now time.Time, read func() []stats.Totals) map[string]float64
 			out = map[string]float64{}
 		}
 		out[p.Name] = twoDigits(float64(p.Times.Count-was) / took.Seconds())
+		r.failing[p.Name] = 2*p.Classes[5] >= 2*errorsBefore[p.Name]+p.Times.Count-was
 		recent := p.Times.Since(new(before[p.Name]))
 		if p50, p99 := recent.Quantile(0.5).Seconds(), recent.Quantile(0.99).Seconds(); p50 > 0 {
 			r.latency[p.Name] = [2]float64{twoDigits(p50), twoDigits(p99)}
@@ -64,11 +69,12 @@ func twoDigits(f float64) float64 {
 }
 
 // poolStates summarises the pools for the directors.
-func poolStates(pools []balance.Status, latency map[string][2]float64, unused []string) (out []gossip.PoolState) {
+func poolStates(pools []balance.Status, recent *rates, unused []string) (out []gossip.PoolState) {
 	for _, p := range pools {
 		x := verdict.PoolState(&p)
 		x.Unused = slices.Contains(unused, p.Name)
-		x.P50, x.P99 = latency[p.Name][0], latency[p.Name][1]
+		x.P50, x.P99 = recent.latency[p.Name][0], recent.latency[p.Name][1]
+		x.Failing = recent.failing[p.Name]
 		out = append(out, x)
 	}
 	slices.SortStableFunc(out, func(a, b gossip.PoolState) int { return min(a.Serving, 1) - min(b.Serving, 1) })

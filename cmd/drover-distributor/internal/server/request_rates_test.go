@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
@@ -28,6 +29,23 @@ func TestRates(t *testing.T) {
 		counted.Times.Count += row.more
 		if got := r.at(now, func() []stats.Totals { return []stats.Totals{counted} }); !maps.Equal(got, row.want) {
 			t.Errorf("%s and %d requests later: got %v, want %v", row.after, row.more, got, row.want)
+		}
+	}
+}
+
+func TestPoolIsFailingWithMostly5xx(t *testing.T) {
+	var r rates
+	now, pool := time.Now(), stats.Totals{Name: "shop"}
+	for i, c := range []struct {
+		requests, errors uint64
+		want             bool
+	}{{100, 100, false}, {1, 1, true}, {3, 1, false}, {4, 2, true}, {0, 0, false}} {
+		pool.Times.Count += c.requests
+		pool.Classes[5] += c.errors
+		now = now.Add(rateTime)
+		r.at(now, func() []stats.Totals { return []stats.Totals{pool} })
+		if got := poolStates([]balance.Status{{Name: "shop"}}, &r, nil)[0].Failing; got != c.want {
+			t.Errorf("period %d: got %t", i, got)
 		}
 	}
 }
