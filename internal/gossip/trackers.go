@@ -1,10 +1,9 @@
 package gossip
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/drover-lb/drover/ipvs"
-)
+// ipvsModule is the entry of [Trackers.Modules] for IPVS itself.
+const ipvsModule = "ip_vs"
 
 // Penalties for missing kernel modules. They exceed the weights of trackers, because the services that need a module are certainly down.
 const (
@@ -26,7 +25,7 @@ type Trackers struct {
 // ModulePenalty returns the part of [Trackers.Penalty] that is due to missing kernel modules.
 func (t Trackers) ModulePenalty(group string) int {
 	missing := t.Modules[group]
-	if slices.Contains(missing, ipvs.Module) {
+	if slices.Contains(missing, ipvsModule) {
 		return ipvsPenalty
 	}
 	return schedulerPenalty * len(missing)
