@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -19,7 +20,17 @@ import (
 type container struct {
 	code    atomic.Int32 // of the responses for its name
 	lookups atomic.Int32
+	queried atomic.Int64 // when the latest lookup began, in Unix milliseconds
 	address string
+}
+
+// countQuery counts a lookup, unless the query is a retry. The resolver sends those at once after REFUSED or SERVFAIL, and lookups are a
+// second apart.
+func (c *container) countQuery() {
+	if now := time.Now().UnixMilli(); now-c.queried.Load() > 500 {
+		c.queried.Store(now)
+		c.lookups.Add(1)
+	}
 }
 
 // serveNames makes the distributors of a test resolve the names in containers.
@@ -36,7 +47,7 @@ func serveNames(t *testing.T, containers *sync.Map) {
 		m := new(dns.Msg).SetRcode(query, int(x.code.Load()))
 		m.Authoritative = true
 		if q.Qtype == dns.TypeA {
-			x.lookups.Add(1)
+			x.countQuery()
 		}
 		if q.Qtype == dns.TypeA && m.Rcode == dns.RcodeSuccess {
 			m.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: q.Qclass, Ttl: 600}, A: net.IPv4(127, 0, 0, 1)}}
