@@ -16,7 +16,7 @@
 // changed hands, the replies of this host's own TCP to connections that it does not know: TCP resets
 // without ACK from a guarded address. The kernel of the new holder may receive such a connection a moment later, through
 // the connection synchronisation of IPVS; and the old one, if it is also a real server, receives packets for
-// the new one until all neighbours know the change.
+// the new one until all neighbours know the change. Without a lease, it does not refuse new connections either.
 //
 // Everything else passes unchanged to the next filter. For addresses that are not guarded, the only cost is
 // a map lookup. Programs that listen on packet sockets still see dropped packets:

@@ -358,7 +358,7 @@ func (f *Fence) Lift(group string) error { return f.put(group, groupState{Deadli
 
 // Hush suppresses, for d from now and regardless of later changes to the group, the resets that this host's own TCP
 // sends from the addresses of a group for connections that it does not know (RFC 9293, section 3.5.2: they have
-// no ACK). New connections to a closed port are still refused at once.
+// no ACK). While the group has a lease, new connections to a closed port are still refused at once.
 func (f *Fence) Hush(group string, d time.Duration) error {
 	f.groupMu.Lock()
 	defer f.groupMu.Unlock()

@@ -487,6 +487,44 @@ func TestHush(t *testing.T) {
 	}
 }
 
+// A former holder must not refuse the clients that have yet to learn of the new one. Its own connections can still be aborted.
+func TestHushWithoutALease(t *testing.T) {
+	p := newPair(t)
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{Port: port})
+	must(t, err)
+	defer l.Close()
+	f := p.open(Options{})
+	set(t, f)
+	dial := func(a netip.Addr, port uint16, within time.Duration) (net.Conn, error) {
+		must(t, netns.Set(p.client))
+		defer func() { must(t, netns.Set(p.here)) }()
+		return net.DialTimeout("tcp", netip.AddrPortFrom(a, port).String(), within)
+	}
+	for _, a := range []netip.Addr{vip4, vip6} {
+		must(t, errors.Join(f.Lift("web"), f.Hush("web", 0)))
+		if _, err := dial(a, port+1, patience); !errors.Is(err, unix.ECONNREFUSED) {
+			t.Errorf("%s, not hushed: %v", a, err)
+		}
+		must(t, f.Hush("web", time.Hour))
+		c, err := dial(a, port, patience)
+		must(t, err)
+		defer c.Close()
+		s, err := l.AcceptTCP()
+		must(t, err)
+		must(t, errors.Join(s.SetLinger(0), s.Close(), c.SetReadDeadline(time.Now().Add(patience))))
+		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
+			t.Errorf("%s, aborted by the server: %v", a, err)
+		}
+		if _, err := dial(a, port+1, quiet); !os.IsTimeout(err) {
+			t.Errorf("%s, lifted: %v", a, err)
+		}
+		must(t, f.Relay("web", time.Hour))
+		if _, err := dial(a, port+1, quiet); !os.IsTimeout(err) {
+			t.Errorf("%s, relayed: %v", a, err)
+		}
+	}
+}
+
 // Once the addresses are certainly off the interfaces, packets for them are meant for a real server on this host.
 func TestHold(t *testing.T) {
 	p := newPair(t)

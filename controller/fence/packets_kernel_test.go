@@ -42,6 +42,8 @@ func TestPackets(t *testing.T) {
 		segment := func(from, to netip.Addr, flags byte) []byte {
 			return f.Frame(from, to, unix.IPPROTO_TCP, ft.Segment(1, 2, flags, 0))
 		}
+		abort := ft.Segment(1, 2, tcpRST|tcpACK, 0)
+		abort[offSequence+3] = 1
 		for _, tc := range []struct {
 			name    string
 			program *tcfilter.Instance
@@ -53,7 +55,9 @@ func TestPackets(t *testing.T) {
 			{"request for the VIP", arriving[ethernet], request(vip), !f.IPv6 || !f.Later},
 			{"request for the host", arriving[ethernet], request(server), false},
 			{"reset from the VIP", leaving[ethernet], segment(vip, client, tcpRST), !f.Later},
-			{"reset with ACK", leaving[ethernet], segment(vip, client, tcpRST|tcpACK), false},
+			{"reset with ACK", leaving[ethernet], f.Frame(vip, client, unix.IPPROTO_TCP, abort), false},
+			{"refusal without a lease", leaving[ethernet], segment(vip, client, tcpRST|tcpACK), !f.Later},
+			{"ACK", leaving[ethernet], segment(vip, client, tcpACK), false},
 			{"reset from the host", leaving[ethernet], segment(server, client, tcpRST), false},
 		} {
 			want := map[bool]int32{true: tcfilter.Drop, false: tcfilter.Continue}[tc.drop]

@@ -12,7 +12,8 @@ import (
 const (
 	icmp6Solicitation = 135 // RFC 4861, section 4.3
 
-	offTCPFlags = 13 // RFC 9293, section 3.1
+	offSequence = 4 // RFC 9293, section 3.1
+	offTCPFlags = 13
 	tcpRST      = 4
 	tcpACK      = 16
 )
@@ -58,9 +59,10 @@ func lookupGroup(w *tcfilter.Writer, t tables) {
 }
 
 // leaving drops resets without ACK from an address whose group is hushed: these come from a TCP stack that does not know the connection.
+// Without a lease, it also drops refusals, which have ACK and the sequence number 0: their client has yet to learn of the new holder.
 // Packets that IPVS forwards have the client's address as their source.
 func leaving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructions {
-	const flags, hush = asm.R1, asm.R7
+	const flags, sequence, hush, deadline = asm.R1, asm.R1, asm.R7, asm.R8
 	if w.Ethernet && w.Privileged {
 		quickLeaving(w)
 	}
@@ -69,8 +71,8 @@ func leaving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructio
 		w.Add(
 			asm.JNE.Imm(regProtocol, unix.IPPROTO_TCP, tcfilter.Miss),
 			asm.LoadMem(flags, asm.RFP, tcfilter.StackTransport+offTCPFlags, asm.Byte),
-			asm.And.Imm(flags, tcpRST|tcpACK),
-			asm.JNE.Imm(flags, tcpRST, tcfilter.Miss),
+			asm.And.Imm(flags, tcpRST),
+			asm.JEq.Imm(flags, 0, tcfilter.Miss),
 		)
 		w.Address(f, stackKey, f.Source)
 		w.Add(asm.Ja.Label("address"))
@@ -80,9 +82,17 @@ func leaving(w *tcfilter.Writer, t tables, clock asm.BuiltinFunc) asm.Instructio
 	lookupGroup(w, t)
 	w.Add(
 		asm.LoadMem(hush, regFound, offHush, asm.DWord),
+		asm.LoadMem(deadline, regFound, offDeadline, asm.DWord),
 		clock.Call(),
 		asm.JGT.Reg(regNow, hush, tcfilter.Miss),
+		asm.LoadMem(flags, asm.RFP, tcfilter.StackTransport+offTCPFlags, asm.Byte),
+		asm.And.Imm(flags, tcpACK),
+		asm.JEq.Imm(flags, 0, "drop"),
+		asm.LoadMem(sequence, asm.RFP, tcfilter.StackTransport+offSequence, asm.Word),
+		asm.JNE.Imm(sequence, 0, tcfilter.Miss),
+		asm.JSGE.Reg(deadline, regNow, tcfilter.Miss), // the deadline of a lifted group is negative if it is signed
 	)
+	w.Label("drop")
 	w.Return(tcfilter.Drop)
 	return w.End(tcfilter.Continue)
 }

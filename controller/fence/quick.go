@@ -36,7 +36,7 @@ func inPlace(w *tcfilter.Writer, size int32) {
 	)
 }
 
-// quickLeaving lets packets without options and extension headers pass if they cannot be a reset without ACK. In: regPacket, which
+// quickLeaving lets packets without options and extension headers pass if they cannot be a reset. In: regPacket, which
 // it preserves. Overwrites R2 to R4.
 func quickLeaving(w *tcfilter.Writer) {
 	const field, afterFlags, end = asm.R2, asm.R3, asm.R4
@@ -52,7 +52,6 @@ func quickLeaving(w *tcfilter.Writer) {
 	}
 	flags := []asm.Instruction{
 		asm.LoadMem(field, afterFlags, -1, asm.Byte),
-		asm.JSet.Imm(field, tcpACK, tcfilter.Miss),
 		asm.JSet.Imm(field, tcpRST, "general"),
 		asm.Ja.Label(tcfilter.Miss),
 	}
