@@ -15,7 +15,8 @@ environment=(CI=true) # a missing program fails a test
 for name in $(compgen -e); do
   case $name in
   PATH | HOME | USER | TMPDIR | XDG_*_HOME | GO | GOROOT | GOPATH | GOCACHE | GOMODCACHE | GOPROXY | GONOSUMDB | GOSUMDB | GOTOOLCHAIN | \
-    GOPRIVATE | GONOPROXY | GOINSECURE | *_proxy | *_PROXY | SSL_CERT_* | *_CA_BUNDLE | NODE_EXTRA_CA_CERTS | MAMBA_* | CONDA*)
+    GOPRIVATE | GONOPROXY | GOINSECURE | *_proxy | *_PROXY | SSL_CERT_* | *_CA_BUNDLE | NODE_EXTRA_CA_CERTS | MAMBA_* | CONDA* | \
+    KERNEL_SOURCE)
     environment+=("$name=${!name}") ;;
   esac
 done

@@ -21,6 +21,7 @@ import (
 var (
 	previousDir = flag.String("previous", "", "the directory of the previous release: its programs, CHANGELOG.md and monitoring.md")
 	currentDir  = flag.String("current", "", "the same for the release that must be no worse")
+	mayOmit     = flag.Bool("may-omit", false, "pass although the previous release cannot run some cells")
 )
 
 const tradeOffsFile = "../../../packaging/compat/tradeoffs.txt"
@@ -149,6 +150,10 @@ func (c *comparison) compare(t *testing.T, batch []*cell) int {
 func (c *comparison) firstRound(t *testing.T, batch []*cell) (all []*finding) {
 	previous := c.run(t, batch, c.previous, 0)
 	if previous == nil {
+		if !*mayOmit {
+			fmt.Println("compare: failed: cells were omitted; if the previous release lacks what they need, set MAY_OMIT=1")
+			t.Fail()
+		}
 		return nil
 	}
 	for _, sd := range []side{c.current, c.upgraded} {
@@ -186,7 +191,8 @@ func (c *comparison) repeat(t *testing.T, open []*finding, round int) bool {
 		}
 		r := c.run(t, cells, sd, round)
 		if r == nil {
-			t.Errorf("cannot repeat the suspected cell %s", cells[0])
+			fmt.Printf("compare: failed: cannot repeat the suspected cell %s\n", cells[0])
+			t.Fail()
 			return false
 		}
 		for _, f := range concerned {

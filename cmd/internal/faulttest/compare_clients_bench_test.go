@@ -99,7 +99,9 @@ func (v *visitors) startUsers(ctx context.Context, path string, keep func(contex
 			reset(conn.TCPConn)
 			conn, response = v.open(u, path)
 		}
-		if conn != nil {
+		if conn == nil {
+			v.count(regression.FailedGets)
+		} else {
 			taken[response.Header.Get(apptest.NameField)] = true
 		}
 		use := func(conn *clientConn, response *http.Response) {
@@ -119,7 +121,8 @@ func (v *visitors) startUsers(ctx context.Context, path string, keep func(contex
 	}
 }
 
-// open returns a connection with the response to its first request, or nil. The arrivals count such failures.
+// open returns a connection with the response to its first request, or nil. Once a user has connected, only the arrivals count
+// such failures.
 func (v *visitors) open(u *user, path string) (*clientConn, *http.Response) {
 	conn, err := v.dial(u)
 	if err != nil {

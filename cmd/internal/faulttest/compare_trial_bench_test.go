@@ -63,6 +63,9 @@ func newTrialSite(t testing.TB, sd side, cells []*cell) *trialSite {
 func (s *trialSite) startPager() {
 	s.pager = startAlertmanager(s.cluster, s.side.files)
 	if s.pager == nil {
+		if !*mayOmit {
+			s.t.Fatalf("the manual in %s has no script for Alertmanager", s.side.files)
+		}
 		fmt.Printf("compare: omitted: alerts, because the manual in %s has no script for Alertmanager\n", s.side.files)
 		return
 	}

@@ -15,7 +15,7 @@ has_virtual_clock() { "$build/drover" lab kernel | grep -q -- '-virtual)$'; }
 
 if [ "$name" = soak-events ] && [ "$(id -u)" = 0 ] && ! has_virtual_clock; then
   [ -d /etc/drover ] || trap 'rmdir /etc/drover 2>/dev/null || true' EXIT # a mount point
-  timeout 90m unshare --net --mount --pid --kill-child --mount-proc "$@" -programs "$build" -kernel host >"$log-host.log" 2>&1 </dev/null &
+  timeout --foreground -s KILL 90m unshare --net --mount --pid --kill-child --mount-proc "$@" -programs "$build" -kernel host >"$log-host.log" 2>&1 </dev/null &
   jobs=$! rest=lab
 fi
 for n in $(seq 0 $((shards - 1))); do
@@ -24,6 +24,6 @@ for n in $(seq 0 $((shards - 1))); do
   jobs="$jobs $!"
 done
 for job in $jobs; do wait "$job" || status=1; done
-grep -hE -- '--- (PASS|FAIL|SKIP): (TestEvents/|TestAlertmanager)|--- FAIL: TestCompare/|^compare: ' "$log"-*.log | sort -u | grep . || status=1
+grep -hE -- '--- (PASS|FAIL|SKIP): TestEvents/|--- (PASS|FAIL): Test(Alertmanager|Reboot)|--- FAIL: TestCompare/|^compare: ' "$log"-*.log | sort -u | grep . || status=1
 echo "The complete output is in $log-*.log."
 exit $status

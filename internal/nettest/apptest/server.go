@@ -67,6 +67,9 @@ type Server struct {
 
 // New returns a server that does not listen yet.
 func New(config Config) *Server {
+	if config.Executed == nil {
+		config.Executed = func(*http.Request) {}
+	}
 	return &Server{config: config, workers: make(chan struct{}, config.Workers), stop: func() {}}
 }
 
@@ -142,6 +145,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveHealth(w)
 		return
 	case s.has(Dropping) || path == BadPath:
+		s.config.Executed(r) // a proxy cannot know how far the server has got
 		panic(http.ErrAbortHandler)
 	case s.has(Failing):
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -170,9 +174,7 @@ func (s *Server) serveHealth(w http.ResponseWriter) {
 func (s *Server) execute(r *http.Request) {
 	s.workers <- struct{}{}
 	defer func() { <-s.workers }()
-	if s.config.Executed != nil {
-		s.config.Executed(r)
-	}
+	s.config.Executed(r)
 	time.Sleep(s.config.Work)
 	if r.URL.Path != SlowPath {
 		return
