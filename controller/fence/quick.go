@@ -50,20 +50,19 @@ func quickLeaving(w *tcfilter.Writer) {
 		)
 		return -header - offTCPFlags - 1
 	}
-	flags := []asm.Instruction{
-		asm.LoadMem(field, afterFlags, -1, asm.Byte),
-		asm.JSet.Imm(field, tcpRST, "general"),
-		asm.Ja.Label(tcfilter.Miss),
+	passUnlessReset := func() {
+		w.Add(asm.LoadMem(field, afterFlags, -1, asm.Byte), asm.JSet.Imm(field, tcpRST, "general"))
+		w.Return(tcfilter.Continue) // a jump to the end would cost each packet an instruction
 	}
 	w.Add(asm.LoadMem(field, regPacket, tcfilter.OffProtocol, asm.Word), asm.JNE.Imm(field, tcfilter.Native16(unix.ETH_P_IP), "quick6"))
 	ip := readable(20)
 	w.Add(asm.LoadMem(field, afterFlags, ip, asm.Byte), asm.JNE.Imm(field, 0x45, "general"))
-	w.Add(flags...)
+	passUnlessReset()
 
 	w.Add(asm.JNE.Imm(field, tcfilter.Native16(unix.ETH_P_IPV6), "general").WithSymbol("quick6"))
 	ip = readable(40)
 	w.Add(asm.LoadMem(field, afterFlags, ip+offNext6, asm.Byte), asm.JNE.Imm(field, unix.IPPROTO_TCP, "notTCP"))
-	w.Add(flags...)
+	passUnlessReset()
 	w.Add(asm.JEq.Imm(field, unix.IPPROTO_UDP, tcfilter.Miss).WithSymbol("notTCP"))
 }
 
