@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/internal/memlimit"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/host/memlimit"
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 

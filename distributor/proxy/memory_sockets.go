@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/internal/memlimit"
+	"github.com/drover-lb/drover/internal/host/memlimit"
 )
 
 // socketUsage returns the function that measures the kernel's socket buffers, or nil if they do not count against the available memory.

@@ -28,7 +28,7 @@ func init() {
 		{"distributor/passwords", []string{"distributor/internal/fair", "internal/plaintext"}, "htpasswd files and authentication"},
 		{"distributor/resolve", nil, "a leaf: host names in, addresses out"},
 		{"distributor/proxy", []string{"distributor", "internal/certfile", "internal/host/exhausted", "internal/plaintext",
-			"internal/host/unixsocket", "internal/gossip/outcome",
+			"internal/host/memlimit", "internal/host/unixsocket", "internal/gossip/outcome",
 			"internal/directreturn", "internal/observe/requestwatch", "internal/wakeup"},
 			"executes the decisions of its siblings"},
 	}...)

@@ -4,6 +4,5 @@ func init() {
 	rules = append(rules,
 		rule{"distributor/internal/message", nil, "pure: HTTP messages, independent of the protocol version"},
 		rule{"distributor/internal/fair", nil, "a leaf: background jobs of many clients"},
-		rule{"distributor/internal/memlimit", nil, "a leaf: the memory of the host and the control group"},
 	)
 }
