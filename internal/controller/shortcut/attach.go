@@ -16,13 +16,21 @@ import (
 
 // filters keeps the programs on the interfaces.
 type filters struct {
-	host              *tcfilter.Host
-	arriving, leaving *tcfilter.Program
-	ingress, egress   tcfilter.Set
+	programs
+	host            *tcfilter.Host
+	ingress, egress tcfilter.Set
+	failed          map[int]error // the result of the last call of apply
+}
+
+// programs share one table of slots.
+type programs struct{ arriving, leaving *tcfilter.Program }
+
+func newPrograms(t *tables) programs {
+	return programs{tcfilter.NewProgram(t.ingress), tcfilter.NewProgram(t.egress)}
 }
 
 func newFilters(h *tcfilter.Host, t *tables) *filters {
-	return &filters{host: h, arriving: tcfilter.NewProgram(t.ingress), leaving: tcfilter.NewProgram(t.egress),
+	return &filters{host: h, programs: newPrograms(t),
 		ingress: tcfilter.Set{Filter: tcfilter.ShortcutIngress}, egress: tcfilter.Set{Filter: tcfilter.ShortcutEgress}}
 }
 
@@ -91,7 +99,25 @@ func (f *filters) apply(links map[int]netlink.Link) map[int]error {
 	_, failed := f.egress.Apply(f.host, leaving)
 	_, failedIngress := f.ingress.Apply(f.host, arriving)
 	maps.Copy(failed, failedIngress)
+	f.failed = failed
 	return failed
+}
+
+// replace attaches other programs to links. If that fails on an interface where the current ones run, it restores these on all.
+func (f *filters) replace(next programs, links map[int]netlink.Link) error {
+	if err := errors.Join(next.arriving.Check(), next.leaving.Check(), f.host.Refresh()); err != nil {
+		return err
+	}
+	current, failedBefore := f.programs, f.failed
+	f.programs = next
+	for index, err := range f.apply(links) {
+		if failedBefore[index] == nil {
+			f.programs = current
+			f.apply(links)
+			return err
+		}
+	}
+	return nil
 }
 
 // detach removes the programs from all interfaces.

@@ -19,7 +19,6 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/drover-lb/drover/controller/fence"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/controller/shortcut/counters"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
@@ -202,33 +201,6 @@ func TestServiceForAllPorts(t *testing.T) {
 	h.change(ipvs.DelService(one))
 	h.refresh()
 	h.compare(p, h.warm(p))
-}
-
-func TestFenceEndsTheShortcut(t *testing.T) {
-	h := newHost(t)
-	guard, err := fence.Open(fence.Options{})
-	h.must(err)
-	t.Cleanup(func() { _ = guard.Close() })
-	f, p := Fence{guard, h.Shortcut}, flowTo(vip4, 80, 1)
-	h.must(f.Set([]string{"eth0"}, map[netip.Addr]string{vip4: group}))
-	h.runner.filters.arriving, h.runner.attachedFor = tcfilter.NewProgram(h.runner.tables.ingress), nil // runs before the fence
-	h.refresh()
-	for name, tc := range map[string]struct {
-		end       func() error
-		forwarded bool
-	}{
-		"expired": {func() error { return f.Extend(group, fence.Now()) }, false},
-		"dropped": {func() error { return f.Drop(group) }, false},
-		"relayed": {func() error { return f.Relay(group, time.Hour) }, true},
-		"lifted":  {func() error { return f.Lift(group) }, true},
-	} {
-		h.must(f.Extend(group, fence.Now()+time.Hour))
-		h.connect(p)
-		h.must(tc.end())
-		if got := h.wantUsual(name, p).server() != 0; got != tc.forwarded {
-			t.Errorf("%s: forwarded is %t", name, got)
-		}
-	}
 }
 
 // wantCounted waits until the service web and the sum of its real servers have some packets of 44 bytes. Before Linux 6.2, that takes 2 s.

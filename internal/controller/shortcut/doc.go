@@ -4,9 +4,9 @@
 //
 // A flow hashes to one slot of a table that all CPUs share. A program at the ingress of each uplink handles the packets for served VIPs:
 //
-//   - SYN, FIN, RST, first fragments, and packets with IP options or extension headers end the flow's slot, and take the usual path.
-//   - Any other packet is forwarded if its slot is complete and valid, unless a network card has merged it and left it unparsed. Otherwise
-//     it claims the slot, unless another flow uses that, and takes the usual path.
+//   - SYN, RST, first fragments, and packets with IP options or extension headers end the flow's slot, and take the usual path.
+//   - Any other packet is forwarded if its slot is complete and valid, unless it is a FIN, or a network card has merged it and left it
+//     unparsed. Otherwise it claims the slot, unless another flow has just used that, and takes the usual path.
 //
 // A program at the egress completes the slot when it sees the very packet that claimed it last, one hop older, on its way to a real server
 // of its service. So a slot only exists if the firewall and IPVS have just passed a packet of that flow from that interface. No earlier
@@ -18,10 +18,13 @@
 // The programs use no locks. A complete slot has a check word that depends on its flow, its claim and its server, so a slot that two CPUs
 // have written at once is only incomplete.
 //
+// The table grows with the flows, and shrinks after them. That replaces the programs, whose instructions contain its size.
+//
 // # Services
 //
 // Each service has a deadline, after which its slots are neither used nor completed. It is 0 unless this director serves the VIP. It is the
-// end of the lease, or without a lease a few seconds ahead. The programs of a dead or hung director thus pass all packets on.
+// end of the lease, or without a lease a few seconds ahead. The programs of a dead or hung director thus pass all packets on. The ingress
+// program runs before the fence, so a deadline is never later than the fence's deadline; see [Fence].
 //
 // The egress program recognises a real server by its hardware address, which this package reads from the table of neighbours. It also
 // records the largest packet that IPVS has sent to each server within Life. Larger ones take the usual path, which knows the route's MTU.

@@ -58,7 +58,7 @@ func TestSegmentsMergedByTheCard(t *testing.T) {
 // Some cards supply the sum of a merged packet instead of verifying it.
 func TestSegmentsSummedByTheCard(t *testing.T) {
 	const redirect = 7 // TC_ACT_REDIRECT
-	p, f := newPrograms(t), flowTo(vip4, 80, 1).with(func(p *packet) { p.size = 1000 })
+	p, f := newStepper(t), flowTo(vip4, 80, 1).with(func(p *packet) { p.size = 1000 })
 	takes := func(segment uint32) bool {
 		if !p.learns(f, func(_, last []byte) { p.run(p.egress, toServer(last, 63), p.link, 0) }) {
 			t.Fatal("the flow does not take the shortcut")

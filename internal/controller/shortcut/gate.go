@@ -25,9 +25,12 @@ type gate struct {
 	services []service             // in the kernel's table
 	served   map[netip.Addr]string // the VIPs that this director serves, with their groups
 	approved map[ipvs.Key]uint16   // by the last refresh, with their indices
+	// guarded has the groups of the fence. It can differ from served during a change; a VIP with two groups is closed.
+	guarded       map[netip.Addr]string
+	guardsAnycast bool
 
 	open   map[string][]uint16      // the indices of the open services, by group
-	leases map[string]time.Duration // their ends by group, on CLOCK_BOOTTIME
+	leases map[string]time.Duration // their ends by group, on CLOCK_BOOTTIME; for anycast, until when the fence accepts packets
 	alive  time.Duration            // the deadline of groups without a lease
 }
 
@@ -73,6 +76,17 @@ func (g *gate) setServed(served map[netip.Addr]string) {
 	}
 }
 
+// setGuarded sets the addresses of the fence with their groups.
+func (g *gate) setGuarded(guarded map[netip.Addr]string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !maps.Equal(guarded, g.guarded) {
+		g.guarded = maps.Clone(guarded)
+		g.guardsAnycast = slices.Contains(slices.Collect(maps.Values(guarded)), controller.AnycastGroup)
+		g.rebuild()
+	}
+}
+
 func (g *gate) approve(approved map[ipvs.Key]uint16) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -93,6 +107,16 @@ func (g *gate) setLease(group string, until time.Duration) {
 	g.writeDeadlines(group)
 }
 
+// limitLease is like setLease, but never extends a lease.
+func (g *gate) limitLease(group string, until time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if until < g.leases[group] {
+		g.leases[group] = until
+		g.writeDeadlines(group)
+	}
+}
+
 // keepAlive sets the deadline of the groups that need no lease.
 func (g *gate) keepAlive(until time.Duration) {
 	g.mu.Lock()
@@ -105,15 +129,18 @@ func (g *gate) keepAlive(until time.Duration) {
 
 func (g *gate) writeDeadlines(group string) {
 	deadline := g.alive
-	if g.leased && group != controller.AnycastGroup {
+	switch anycast := group == controller.AnycastGroup; {
+	case g.leased && !anycast:
 		deadline = g.leases[group]
+	case g.guardsAnycast && anycast:
+		deadline = min(deadline, g.leases[group])
 	}
 	for _, index := range g.open[group] {
 		g.control.deadlines[index].Store(uint64(max(deadline, 0)))
 	}
 }
 
-// rebuild derives the open services from their three inputs.
+// rebuild derives the open services from their inputs.
 func (g *gate) rebuild() {
 	if g.control == nil {
 		return
@@ -129,6 +156,9 @@ func (g *gate) rebuild() {
 	for i := range g.services {
 		s := &g.services[i]
 		group, served := g.served[s.vip]
+		if guardedAs, guarded := g.guarded[s.vip]; guarded && guardedAs != group {
+			continue
+		}
 		if index := g.approved[s.Key]; served && index != 0 {
 			g.open[group] = append(g.open[group], index)
 			g.admit(s)

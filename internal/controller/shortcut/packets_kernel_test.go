@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/internal/host/boottime"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -85,7 +86,8 @@ func TestPacketsThatIPVSMustSee(t *testing.T) {
 func TestUsualPacketsEndTheSlot(t *testing.T) {
 	h := newHost(t)
 	for name, change := range map[string]func(*packet){
-		"FIN":                      func(p *packet) { p.flags = tcpFIN | tcpACK },
+		"RST":                      func(p *packet) { p.flags = tcpRST | tcpACK },
+		"FIN without ACK":          func(p *packet) { p.flags = tcpFIN },
 		"SYN on another interface": func(p *packet) { p.flags, p.tap = tcpSYN, "port0" },
 		"SYN with options":         func(p *packet) { p.flags, p.form = tcpSYN, "IPv4 options" },
 		"SYN with a priority":      func(p *packet) { p.flags, p.tagged = tcpSYN, true },
@@ -101,6 +103,23 @@ func TestUsualPacketsEndTheSlot(t *testing.T) {
 		if h.send(p).taken {
 			t.Errorf("the packet after %s takes the shortcut", name)
 		}
+	}
+}
+
+// IPVS must see the FIN, but not the last ACK.
+func TestFINRenewsTheSlot(t *testing.T) {
+	h := newHost(t)
+	for _, vip := range []netip.Addr{vip4, vip6} {
+		p := flowTo(vip, 80, 1)
+		h.connect(p)
+		polltest.Until(t, "the ACK after a FIN takes the shortcut", func() bool {
+			h.wantUsual("a FIN", p.withFlags(tcpFIN|tcpACK))
+			return h.send(p).taken
+		})
+		h.compare(p, h.warm(p))
+	}
+	if states := h.ipvsadm("-Lnc"); strings.Count(states, "FIN_WAIT") != 2 {
+		t.Errorf("IPVS has missed a FIN:\n%s", states)
 	}
 }
 
@@ -172,28 +191,34 @@ func TestRoutedPacketsTeachNothing(t *testing.T) {
 	}
 }
 
-// programs runs the programs of a host on single frames, in any order.
-type programs struct {
+// stepper runs the programs of a host on single frames, in any order.
+type stepper struct {
 	*host
 	ingress, egress *tcfilter.Instance
 	link            uint32
 }
 
-func newPrograms(t *testing.T) *programs {
-	p := &programs{host: newHost(t)}
+func newStepper(t *testing.T) *stepper {
+	p := &stepper{host: newHost(t)}
 	eth0, err := net.InterfaceByName("eth0")
 	p.must(err)
 	p.link = uint32(eth0.Index)
-	p.ingress, err = p.runner.filters.arriving.Load("test", true)
-	p.must(err)
-	t.Cleanup(p.ingress.Close)
-	p.egress, err = p.runner.filters.leaving.Load("test", true)
-	p.must(err)
-	t.Cleanup(p.egress.Close)
+	p.load()
 	return p
 }
 
-func (p *programs) run(in *tcfilter.Instance, frame []byte, arrivedOn, mark uint32) (redirected bool) {
+// load loads the current programs of the host.
+func (p *stepper) load() {
+	var err error
+	p.ingress, err = p.runner.filters.arriving.Load("test", true)
+	p.must(err)
+	p.Cleanup(p.ingress.Close)
+	p.egress, err = p.runner.filters.leaving.Load("test", true)
+	p.must(err)
+	p.Cleanup(p.egress.Close)
+}
+
+func (p *stepper) run(in *tcfilter.Instance, frame []byte, arrivedOn, mark uint32) (redirected bool) {
 	const redirect = 7 // TC_ACT_REDIRECT
 	var context [44]uint32
 	context[tcfilter.OffMark/4], context[tcfilter.OffIngressIfindex/4], context[offIfindex/4] = mark, arrivedOn, p.link
@@ -205,7 +230,7 @@ func (p *programs) run(in *tcfilter.Instance, frame []byte, arrivedOn, mark uint
 	return action == redirect
 }
 
-func (p *programs) arrive(frame []byte) (taken bool) { return p.run(p.ingress, frame, p.link, 0) }
+func (p *stepper) arrive(frame []byte) (taken bool) { return p.run(p.ingress, frame, p.link, 0) }
 
 // toServer returns a frame as it leaves for a real server.
 func toServer(frame []byte, hops byte) []byte {
@@ -215,7 +240,7 @@ func toServer(frame []byte, hops byte) []byte {
 }
 
 // learns reports whether the shortcut takes a packet after leave. It repeats that for a while, because a stall ends the slot.
-func (p *programs) learns(f packet, leave func(first, second []byte)) bool {
+func (p *stepper) learns(f packet, leave func(first, second []byte)) bool {
 	for i := range uint16(5) {
 		p.Shortcut.Invalidate()
 		p.arrive(f.frame(3 * i))
@@ -229,7 +254,7 @@ func (p *programs) learns(f packet, leave func(first, second []byte)) bool {
 }
 
 func TestWhatCompletesASlot(t *testing.T) {
-	p := newPrograms(t)
+	p := newStepper(t)
 	for i, tc := range []struct {
 		name  string
 		leave func(first, second []byte)
@@ -254,13 +279,17 @@ func TestWhatCompletesASlot(t *testing.T) {
 	}
 }
 
-func TestFlowsWithOneSlot(t *testing.T) {
+// newHostWithOneSlot returns a host on which all flows hash to 0.
+func newHostWithOneSlot(t *testing.T) *host {
 	h := newHost(t)
-	clear(h.runner.tables.factors[:]) // all flows hash to 0
-	h.runner.filters.arriving = tcfilter.NewProgram(h.runner.tables.ingress)
-	h.runner.filters.leaving = tcfilter.NewProgram(h.runner.tables.egress)
-	h.runner.attachedFor = nil
+	clear(h.runner.tables.factors[:])
+	h.runner.filters.programs, h.runner.attachedFor = newPrograms(h.runner.tables), nil
 	h.refresh()
+	return h
+}
+
+func TestFlowsWithOneSlot(t *testing.T) {
+	h := newHostWithOneSlot(t)
 	first, second := flowTo(vip4, 80, 1), flowTo(vip4, 80, 2)
 	servers := map[int]byte{1: h.connect(first).server(), 2: h.send(second.withFlags(tcpSYN)).server()}
 	for i := range 20 {
@@ -269,6 +298,31 @@ func TestFlowsWithOneSlot(t *testing.T) {
 		}
 	}
 	h.warm(second) // once the first flow has paused
+}
+
+// Each attempt fails if the machine stalls.
+func TestOnlyABusyFlowKeepsItsSlot(t *testing.T) {
+	const protection = (idleTicks + 1) << tickShift
+	h := newHostWithOneSlot(t)
+	first, second := flowTo(vip4, 80, 1).with(overUDP), flowTo(vip4, 80, 2).with(overUDP)
+	polltest.Until(t, "a flow that sends keeps its slot for longer than one packet protects it", func() bool {
+		h.Shortcut.Invalidate()
+		h.send(first)
+		for begin := time.Now(); time.Since(begin) < 2*protection; {
+			if h.send(second).taken || !h.send(first).taken {
+				return false
+			}
+		}
+		return true
+	})
+	polltest.Until(t, "a flow that pauses loses its slot, although that is valid", func() bool {
+		h.Shortcut.Invalidate()
+		begin := time.Now()
+		h.send(first)
+		time.Sleep(protection)
+		h.send(second)
+		return h.send(second).taken && time.Since(begin) < Life
+	})
 }
 
 var (
@@ -338,24 +392,35 @@ func randomPacket(r *rand.Rand) packet {
 //test:soak-kernel -steps 200000
 func TestBothPathsAgree(t *testing.T) {
 	h, r := newHost(t), rand.New(rand.NewPCG(*seed, 0))
+	h.comparePaths(r, *steps)
+}
+
+// comparePaths sends random packets between random changes.
+func (h *host) comparePaths(r *rand.Rand, steps int) {
 	serving, taken := true, 0
-	for step := range *steps {
+	for step := range steps {
 		if r.IntN(80) == 0 {
 			serving = h.randomChange(r, serving)
 		}
-		p := randomPacket(r)
-		o := h.send(p)
-		if !o.taken {
+		if !h.compareRandomPacket(r) {
 			continue
 		}
 		taken++
 		if !serving {
-			t.Fatalf("step %d: a standby forwards %+v", step, p)
+			h.Fatalf("step %d: a standby forwards a packet", step)
 		}
+	}
+	h.Logf("seed %d: %d of %d packets have taken the shortcut", *seed, taken, steps)
+	if taken < steps/20 {
+		h.Error("too few packets were compared")
+	}
+}
+
+func (h *host) compareRandomPacket(r *rand.Rand) (taken bool) {
+	p := randomPacket(r)
+	o := h.send(p)
+	if o.taken {
 		h.compare(p, o)
 	}
-	t.Logf("seed %d: %d of %d packets have taken the shortcut", *seed, taken, *steps)
-	if taken < *steps/20 {
-		t.Error("too few packets were compared")
-	}
+	return o.taken
 }

@@ -60,6 +60,7 @@ const (
 	slotCheck       = int16(unsafe.Offsetof(slot{}.check))
 	slotPorts       = int16(unsafe.Offsetof(slot{}.ports))
 	slotKind        = int16(unsafe.Offsetof(slot{}.kind))
+	slotUsed        = int16(unsafe.Offsetof(slot{}.used))
 	slotServer      = int16(unsafe.Offsetof(slot{}.server))
 	slotLink        = int16(unsafe.Offsetof(slot{}.link))
 	slotFingerprint = int16(unsafe.Offsetof(slot{}.fingerprint))
@@ -126,7 +127,7 @@ func (f form) end() int16 {
 func (f form) isTCP() bool { return f.protocol == unix.IPPROTO_TCP }
 
 // kind returns a number for the protocol and the address family.
-func (f form) kind() uint16 { return uint16(f.choose(4, 6))<<8 | uint16(f.protocol) }
+func (f form) kind() uint8 { return uint8(f.choose(0, 0x80)) | f.protocol }
 
 // portBit returns the bit of the protocol in control.ports.
 func (f form) portBit() byte {
@@ -223,13 +224,13 @@ func (w writer) passUnserved(f form) {
 	w.Add(asm.LoadMem(entry, entry, 0, asm.Byte), asm.And.Imm(entry, int32(f.portBit())), asm.JEq.Imm(entry, 0, tcfilter.Miss))
 }
 
-// jumpUnlessEstablished jumps for a TCP segment that can change the state of its connection in IPVS. Overwrites R2.
+// jumpUnlessEstablished jumps for a TCP segment that begins or resets its connection, or lacks ACK. Overwrites R2.
 func (w writer) jumpUnlessEstablished(f form, label string) {
 	const flags = asm.R2
 	if f.isTCP() {
 		w.Add(
 			asm.LoadMem(flags, regFrame, f.transport()+offTCPFlags, asm.Byte),
-			asm.And.Imm(flags, tcpFIN|tcpSYN|tcpRST|tcpACK),
+			asm.And.Imm(flags, tcpSYN|tcpRST|tcpACK),
 			asm.JNE.Imm(flags, tcpACK, label),
 		)
 	}
@@ -250,7 +251,7 @@ func (w writer) findSlot(f flow) {
 	f.words(func(at int16) { add(f.addresses + at) })
 	w.Add(
 		asm.StoreMem(asm.RFP, stackHash, hash, asm.DWord),
-		asm.RSh.Imm(hash, 64-slotBits),
+		asm.RSh.Imm(hash, 64-int32(w.slots.bits)),
 		asm.StoreMem(asm.RFP, stackIndex, hash, asm.Word),
 	)
 	w.Lookup(w.slots.FD(), stackIndex, tcfilter.Miss)
@@ -266,7 +267,7 @@ func (w writer) jumpIfForeign(f flow, label string) {
 	}
 	compare(f.ports, slotPorts)
 	f.words(func(at int16) { compare(f.addresses+at, slotAddresses+at) })
-	w.Add(asm.LoadMem(kind, regSlot, slotKind, asm.Half), asm.JNE.Imm(kind, int32(f.kind()), label))
+	w.Add(asm.LoadMem(kind, regSlot, slotKind, asm.Byte), asm.JNE.Imm(kind, int32(f.kind()), label))
 }
 
 // checkWord computes the check word for a server and the time of a claim. In: regIndex, claimed. Out: regCheck. Overwrites R4.

@@ -102,25 +102,29 @@ func (w writer) arrive(f form) {
 	w.jumpUnlessEstablished(f, end)
 	w.Add(asm.FnKtimeGetBootNs.Call(), asm.Mov.Reg(regTime, asm.R0))
 	w.jumpIfForeign(f.inFrame(), foreign)
+	w.jumpIfFIN(f, claim)
 	w.jumpIfUnparsed(claim)
 	w.jumpUnlessValid(claim)
 	w.findServer(claim)
 	w.jumpIfTooLarge(f, claim)
 	w.jumpIfMalformed(f, claim)
+	w.markUsed()
 	w.forward(f)
 
 	w.Label(foreign)
 	w.Add(asm.LoadMem(field, regSlot, slotServer, asm.Half), asm.JEq.Imm(field, 0, own))
+	w.jumpIfIdle(own)
 	w.jumpIfExpired(asm.R2, own)
 	w.Return(tcfilter.Continue)
 
 	w.Label(own)
 	w.copyMemory(regSlot, slotPorts, regFrame, f.transport(), 4)
 	w.copyMemory(regSlot, slotAddresses, regFrame, f.source(), 2*f.addressSize())
-	w.Add(asm.StoreImm(regSlot, slotKind, int64(f.kind()), asm.Half))
+	w.Add(asm.StoreImm(regSlot, slotKind, int64(f.kind()), asm.Byte))
 
 	w.Label(claim)
 	w.Add(asm.StoreImm(regSlot, slotServer, 0, asm.Half), asm.StoreMem(regSlot, slotClaimed, regTime, asm.DWord))
+	w.markUsed()
 	w.copyMemory(regSlot, slotLink, regPacket, offIfindex, 4)
 	w.fingerprint(f)
 	w.Add(asm.StoreMem(regSlot, slotFingerprint, regPrint, asm.Word))
@@ -130,6 +134,33 @@ func (w writer) arrive(f form) {
 		w.Label(end)
 		w.endSlot(f.inFrame())
 	}
+}
+
+// jumpIfFIN jumps for a FIN, which IPVS must see. Overwrites R2.
+func (w writer) jumpIfFIN(f form, label string) {
+	const flags = asm.R2
+	if f.isTCP() {
+		w.Add(asm.LoadMem(flags, regFrame, f.transport()+offTCPFlags, asm.Byte), asm.JSet.Imm(flags, tcpFIN, label))
+	}
+}
+
+// markUsed records regTime in the slot. Overwrites R2.
+func (w writer) markUsed() {
+	const tick = asm.R2
+	w.Add(asm.Mov.Reg(tick, regTime), asm.RSh.Imm(tick, tickShift), asm.StoreMem(regSlot, slotUsed, tick, asm.Byte))
+}
+
+// jumpIfIdle jumps if the slot's flow has sent no packet within [idleTicks]. Overwrites R2 and R3.
+func (w writer) jumpIfIdle(label string) {
+	const ticks, used = asm.R2, asm.R3
+	w.Add(
+		asm.Mov.Reg(ticks, regTime),
+		asm.RSh.Imm(ticks, tickShift),
+		asm.LoadMem(used, regSlot, slotUsed, asm.Byte),
+		asm.Sub.Reg(ticks, used),
+		asm.And.Imm(ticks, 0xff),
+		asm.JGT.Imm(ticks, idleTicks, label),
+	)
 }
 
 // endSlot ends the slot if it belongs to a flow, and passes the packet.

@@ -29,6 +29,7 @@ type runner struct {
 	filters *filters
 	router  router
 	share   shareMeter
+	sizer   sizer
 
 	neighbours neighbours
 
@@ -69,7 +70,8 @@ func newRunner(k Table, g *gate, c *counters.Counters) (*runner, error) {
 		t.close()
 		return nil, err
 	}
-	r := &runner{kernel: k, gate: g, tables: t, filters: newFilters(h, t), router: router{t, g, make(map[route]target)}}
+	r := &runner{kernel: k, gate: g, tables: t, filters: newFilters(h, t), router: router{t, g, make(map[route]target)},
+		sizer: newSizer()}
 	if err := r.filters.arriving.Check(); err != nil {
 		r.close()
 		return nil, fmt.Errorf("it needs Linux 5.8 and CAP_PERFMON: %w", err)

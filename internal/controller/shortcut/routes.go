@@ -56,7 +56,7 @@ func (known *neighbours) read(h *tcfilter.Host, links *attachment) error {
 
 // routeTo returns the route of the packets of a service to one of its real servers.
 func (s *service) routeTo(h hop) route {
-	r := route{hop: h, Mark: s.FWMark, Kind: s.kind()}
+	r := route{hop: h, Mark: s.FWMark, Kind: uint16(s.kind())}
 	copy(r.VIP[:], s.vip.AsSlice())
 	binary.BigEndian.PutUint16(r.Port[:], s.Port)
 	return r

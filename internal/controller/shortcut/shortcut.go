@@ -56,6 +56,7 @@ type Shortcut struct {
 	counters atomic.Pointer[counters.Counters] // nil until they are needed; they then stay, so that no counter decreases
 	input    atomic.Pointer[snapshot]          // nil while the shortcut is off
 	setTable sync.Mutex                        // orders the calls of SetTable
+	fencing  sync.Mutex                        // gives the leases of a [Fence] and of the gate the same order
 
 	// Only the goroutine of Run uses these.
 	observe func(*Status)
@@ -137,12 +138,21 @@ func (s *Shortcut) Run(ctx context.Context, observe func(*Status)) {
 			continue
 		}
 		s.follow(ctx, r)
-		if in := s.input.Load(); in == nil || len(in.table.Services) == 0 {
-			if err := r.filters.detach(); err != nil {
-				s.log.Warn("failed to remove the shortcut's filters; they pass all packets on", "error", err)
-			}
+		s.stop(r)
+	}
+}
+
+func (s *Shortcut) stop(r *runner) {
+	defer r.close()
+	switch in := s.input.Load(); {
+	case in == nil || len(in.table.Services) == 0:
+		if err := r.filters.detach(); err != nil {
+			s.log.Warn("failed to remove the shortcut's filters; they pass all packets on", "error", err)
 		}
-		r.close()
+	case r.tables.slots.bits > minSlotBits: // the programs that stay would keep the table
+		if err := r.resize(minSlotBits); err != nil {
+			s.log.Warn("failed to release the shortcut's table; it stays until the next start", "error", err)
+		}
 	}
 }
 
@@ -164,6 +174,8 @@ func (s *Shortcut) follow(ctx context.Context, r *runner) {
 		if err != nil {
 			s.gate.approve(nil)
 			st.Obstacles = []string{err.Error()}
+		} else {
+			r.fitSlots(s.log)
 		}
 		interval := pauseAfter(len(in.table.Services) + in.table.Servers())
 		s.gate.keepAlive(boottime.Now() + interval + maxStall)

@@ -18,15 +18,17 @@ import (
 // Life is how long a decision of IPVS is repeated.
 const Life = 900 * time.Millisecond
 
-// slotBits makes room for 131,072 flows that have sent a packet within Life. With 10,000 of them, 4 % find their slot in use.
-const slotBits = 17
+// A flow keeps its slot against other flows for idleTicks after its last packet, which is 67 to 75 ms. Most flows send in bursts, and need
+// no slot between them. A tick is 1<<tickShift nanoseconds, so a byte of them wraps after more than Life.
+const tickShift, idleTicks = 23, 8
 
-// slot is the state of one flow, and fills one cache line. Only the programs use it.
+// slot is the state of one flow, and fills one cache line. Only the programs write it.
 type slot struct {
 	claimed     uint64 // when the last packet took the usual path, on CLOCK_BOOTTIME; 0 after the flow has ended
 	check       uint64 // hash of the flow ^ claimed ^ server<<48 if the slot is complete
 	ports       [4]byte
-	kind        uint16 // see [form.kind]
+	kind        uint8  // see [form.kind]
+	used        uint8  // the tick of the last packet
 	server      uint16 // index in control.servers; 0 unless the slot is complete
 	link        uint32 // index of the interface on which the flow arrives
 	fingerprint uint32 // of the last packet that took the usual path
@@ -78,12 +80,13 @@ type route struct {
 
 // tables are the maps of the programs.
 type tables struct {
-	slots, routes, controlMap *ebpf.Map
-	memory                    []byte
-	control                   *control
-	counters                  *counters.Counters
-	sharedRows                bool       // several CPUs use the same row of the counters
-	factors                   [10]uint64 // of the hash function, so that clients cannot choose their slots
+	slots              *slotTable
+	routes, controlMap *ebpf.Map
+	memory             []byte
+	control            *control
+	counters           *counters.Counters
+	sharedRows         bool       // several CPUs use the same row of the counters
+	factors            [10]uint64 // of the hash function, so that clients cannot choose their slots
 }
 
 // newTables creates the maps for a host with a number of possible CPUs.
@@ -101,9 +104,6 @@ func newTables(c *counters.Counters, cpus int) (_ *tables, err error) {
 		to   **ebpf.Map
 		spec ebpf.MapSpec
 	}{
-		// The values of an array that can be mapped begin at a page, so each slot is aligned.
-		{&t.slots, ebpf.MapSpec{Name: "shortcut_slots", Type: ebpf.Array, KeySize: 4, ValueSize: uint32(unsafe.Sizeof(slot{})),
-			MaxEntries: 1 << slotBits, Flags: unix.BPF_F_MMAPABLE}},
 		{&t.controlMap, ebpf.MapSpec{Name: "shortcut_ctl", Type: ebpf.Array, KeySize: 4, ValueSize: uint32(unsafe.Sizeof(control{})),
 			MaxEntries: 1, Flags: unix.BPF_F_MMAPABLE}},
 		{&t.routes, ebpf.MapSpec{Name: "shortcut_routes", Type: ebpf.Hash, KeySize: uint32(unsafe.Sizeof(route{})), ValueSize: 2,
@@ -119,6 +119,10 @@ func newTables(c *counters.Counters, cpus int) (_ *tables, err error) {
 		return nil, fmt.Errorf("failed to map a BPF array into memory: %w", err)
 	}
 	t.control = (*control)(unsafe.Pointer(&t.memory[0]))
+	t.slots, err = newSlotTable(minSlotBits)
+	if err != nil {
+		return nil, err
+	}
 	return t, nil
 }
 
@@ -127,5 +131,8 @@ func (t *tables) close() {
 	if t.memory != nil {
 		_ = unix.Munmap(t.memory)
 	}
-	_ = errors.Join(t.slots.Close(), t.routes.Close(), t.controlMap.Close())
+	if t.slots != nil {
+		t.slots.close()
+	}
+	_ = errors.Join(t.routes.Close(), t.controlMap.Close())
 }
