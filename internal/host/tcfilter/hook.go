@@ -131,7 +131,7 @@ func (k *hook) owns(f netlink.Filter) bool {
 func (k *hook) checkOrder(id ebpf.ProgramID) error {
 	for _, other := range k.tcx.programs {
 		if other == id && k.recordOf(id) != nil {
-			return nil
+			return k.checkRank(id)
 		}
 		if name := k.nameOf(other); !strings.HasPrefix(name, namePrefix) {
 			return fmt.Errorf("the tcx program %s runs before it", strings.TrimSpace(fmt.Sprint(other, " ", name)))
@@ -141,7 +141,7 @@ func (k *hook) checkOrder(id ebpf.ProgramID) error {
 		b, ok := f.(*netlink.BpfFilter)
 		switch {
 		case ok && b.Id == int(id) && b.Handle == k.Handle:
-			return nil
+			return k.checkRank(id)
 		case !ok || !strings.HasPrefix(b.Name, namePrefix):
 			return fmt.Errorf("a tc filter of type %s with priority %d runs before it: give that a higher number", f.Type(), priority)
 		}
@@ -149,7 +149,7 @@ func (k *hook) checkOrder(id ebpf.ProgramID) error {
 	return errors.New("another program has removed it")
 }
 
-// attach puts an instance before all other programs: with tcx if possible, otherwise as a tc filter.
+// attach puts an instance before all other programs except Drover's [early] ones: with tcx if possible, otherwise as a tc filter.
 func (k *hook) attach(in *Instance, name string) error {
 	if err := k.h.addDiscipline(k.link); err != nil {
 		return err
@@ -161,7 +161,8 @@ func (k *hook) attach(in *Instance, name string) error {
 	if err != nil {
 		return err
 	}
-	err = k.h.enter(func() error { return k.tcx.prepend(in.Program) })
+	after := k.anchor()
+	err = k.h.enter(func() error { return k.tcx.insert(in.Program, after) })
 	if err == nil {
 		return nil
 	}
@@ -192,8 +193,11 @@ func (k *hook) attachTC(in *Instance, name string) error {
 	foreign := false
 	for _, f := range k.filters {
 		b, ok := f.(*netlink.BpfFilter)
-		if foreign && ok && b.Handle == k.Handle {
-			return k.moveTC(b, in, name)
+		if ok && b.Handle == k.Handle {
+			if foreign || k.checkRank(ebpf.ProgramID(b.Id)) != nil {
+				return k.moveTC(b, in, name)
+			}
+			break
 		}
 		foreign = foreign || !ok || !strings.HasPrefix(b.Name, namePrefix)
 	}

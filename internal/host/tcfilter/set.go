@@ -106,7 +106,7 @@ func (s *Set) reconcile(h *Host, a *attachment) error {
 	return nil
 }
 
-// replace attaches a new instance at the front: tcx can neither move a program nor attach it twice.
+// replace attaches a new instance: tcx can neither move a program nor attach it twice.
 func (s *Set) replace(k *hook, a *attachment) error {
 	if !k.hasTCX { // avoids loading a program at every attempt
 		if err := k.checkRoomInTC(); err != nil {

@@ -34,6 +34,8 @@ var (
 	ShortcutIngress = Filter{Name: "drover_shortcut", Handle: 0xd05c}
 	ShortcutEgress  = Filter{Name: "drover_shortcut", Handle: 0xd05c, Egress: true}
 
+	Handshakes = Filter{Name: "drover_clients", Handle: 0xd0c1}
+
 	ForwardIngress   = Filter{Name: "drover_forward", Handle: 0xd0d1}
 	ForwardEgress    = Filter{Name: "drover_forward", Handle: 0xd0d1, Egress: true}
 	TranslateIngress = Filter{Name: "drover_splice", Handle: 0xd0d2}

@@ -32,9 +32,16 @@ func (t *tcx) query() error {
 	return nil
 }
 
-// prepend attaches a program before all others. It uses no BPF link, which would end with the process.
-func (t *tcx) prepend(p *ebpf.Program) error {
-	return link.RawAttachProgram(link.RawAttachProgramOptions{Target: t.index, Attach: t.attach, Program: p, Anchor: link.Head()})
+// insert attaches a program after another, or before all others if that is 0 or has just been removed. It uses no BPF link, which would end
+// with the process.
+func (t *tcx) insert(p *ebpf.Program, after ebpf.ProgramID) error {
+	attach := func(at link.Anchor) error {
+		return link.RawAttachProgram(link.RawAttachProgramOptions{Target: t.index, Attach: t.attach, Program: p, Anchor: at})
+	}
+	if after != 0 && attach(link.AfterProgramByID(after)) == nil {
+		return nil
+	}
+	return attach(link.Head())
 }
 
 // detach removes a program if it is in the list. It selects the program by its position, because opening a program of a previous process
