@@ -31,9 +31,10 @@ const (
 	regLength = asm.R5 // of the IP packet; see jumpIfMalformed
 )
 
-// The sizes of a server and of a deadline are 1<<shift.
+// The sizes of a server, a guess and a deadline are 1<<shift.
 var (
 	serverShift   = shiftOf(unsafe.Sizeof(server{}))
+	guessShift    = shiftOf(unsafe.Sizeof(control{}.guesses[0]))
 	deadlineShift = shiftOf(unsafe.Sizeof(control{}.deadlines[0]))
 )
 
@@ -54,7 +55,7 @@ const (
 	offSegment    = 176
 )
 
-// Offsets in a slot, in a server and in a route.
+// Offsets in a slot, a server, an endpoint and a route.
 const (
 	slotClaimed     = int16(unsafe.Offsetof(slot{}.claimed))
 	slotCheck       = int16(unsafe.Offsetof(slot{}.check))
@@ -69,6 +70,9 @@ const (
 	serverLink    = int16(unsafe.Offsetof(hop{}.Link))
 	serverPassed  = int16(unsafe.Offsetof(server{}.passed))
 	serverService = int16(unsafe.Offsetof(server{}.service))
+
+	endpointPort = int16(unsafe.Offsetof(endpoint{}.Port))
+	endpointKind = int16(unsafe.Offsetof(endpoint{}.Kind))
 
 	routeHop  = int16(unsafe.Offsetof(route{}.hop))
 	routeMark = int16(unsafe.Offsetof(route{}.Mark))
@@ -126,8 +130,11 @@ func (f form) end() int16 {
 
 func (f form) isTCP() bool { return f.protocol == unix.IPPROTO_TCP }
 
+// kindIPv6 is the bit of the address family in a kind.
+const kindIPv6 = 0x80
+
 // kind returns a number for the protocol and the address family.
-func (f form) kind() uint8 { return uint8(f.choose(0, 0x80)) | f.protocol }
+func (f form) kind() uint8 { return uint8(f.choose(0, kindIPv6)) | f.protocol }
 
 // portBit returns the bit of the protocol in control.ports.
 func (f form) portBit() byte {

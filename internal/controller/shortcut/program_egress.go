@@ -1,6 +1,8 @@
 package shortcut
 
 import (
+	"unsafe"
+
 	"github.com/cilium/ebpf/asm"
 
 	"github.com/drover-lb/drover/internal/host/tcfilter"
@@ -34,7 +36,10 @@ func (w writer) learn(f form) {
 	w.findSlot(f.inFrame())
 	w.Add(asm.LoadMem(regTime, regSlot, slotClaimed, asm.DWord)) // first: if another CPU claims the slot from now on, the check word is wrong
 	w.passUnlessClaimant(f)
+	routed := w.NewLabel()
+	w.guessServer(f, routed)
 	w.lookupRoute(f)
+	w.Label(routed)
 	w.findServer(tcfilter.Miss)
 	w.recordSize(f)
 	w.Add(asm.LoadMem(regIndex, asm.RFP, stackServer, asm.DWord))
@@ -55,6 +60,39 @@ func (w writer) passUnlessClaimant(f form) {
 	)
 	w.fingerprint(f)
 	w.Add(asm.Add.Imm32(regPrint, 1), asm.LoadMem(stored, regSlot, slotFingerprint, asm.Word), asm.JNE.Reg(regPrint, stored, tcfilter.Miss))
+}
+
+// guessServer jumps if control.guesses has the server that lookupRoute would find by the packet's port, which takes a sixth of its
+// instructions. Out: regIndex. Overwrites R0 to R3.
+func (w writer) guessServer(f form, found string) {
+	const entry, index, digest, field, stored = asm.R0, asm.R1, asm.R1, asm.R2, asm.R3
+	const lastOfMAC = 4
+	wrong, vip, port := w.NewLabel(), f.source()+f.addressSize(), f.transport()+2
+	compare := func(base asm.Register, at, inEntry int16, size asm.Size) {
+		w.Add(asm.LoadMem(field, base, at, size), asm.LoadMem(stored, entry, inEntry, size), asm.JNE.Reg(field, stored, wrong))
+	}
+	w.Add(asm.LoadMem(field, regPacket, tcfilter.OffMark, asm.Word), asm.JNE.Imm(field, 0, wrong), asm.Mov.Imm32(digest, int32(f.kind())))
+	for _, at := range []int16{lastOfMAC, f.transport() - 2, port} {
+		w.Add(asm.LoadMem(field, regFrame, at, asm.Half), asm.Add.Reg32(digest, field), asm.Mul.Imm32(digest, digestFactor-1<<32))
+	}
+	w.Add(asm.RSh.Imm(digest, 32-digestBits))
+	w.pointTo(entry, unsafe.Offsetof(control{}.guesses), digest, guessShift)
+	w.Add(asm.LoadMem(regIndex, entry, 0, asm.Half), asm.Mov.Reg(index, regIndex))
+
+	w.pointTo(entry, unsafe.Offsetof(control{}.servers), index, serverShift)
+	for at := int16(0); at < serverLink; at += 2 {
+		compare(regFrame, at, at, asm.Half)
+	}
+	compare(regPacket, offIfindex, serverLink, asm.Word)
+
+	w.Add(asm.LoadMem(index, entry, serverService, asm.Half))
+	w.pointTo(entry, unsafe.Offsetof(control{}.servers), index, serverShift)
+	for at := int16(0); at < f.addressSize(); at += 4 {
+		compare(regFrame, vip+at, at, asm.Word)
+	}
+	compare(regFrame, port, endpointPort, asm.Half)
+	w.Add(asm.LoadMem(stored, entry, endpointKind, asm.Half), asm.JEq.Imm(stored, int32(f.kind()), found))
+	w.Label(wrong)
 }
 
 // lookupRoute finds the packet's server, or passes the packet. Like IPVS, it selects the service by the mark, the port, or else as the one

@@ -62,7 +62,7 @@ func (s *service) routeTo(h hop) route {
 	return r
 }
 
-// router keeps the map routes and control.servers up to date.
+// router keeps the map routes, control.servers and control.guesses up to date.
 type router struct {
 	tables  *tables
 	gate    *gate
@@ -71,10 +71,13 @@ type router struct {
 
 // write replaces the routes. A server is only overwritten while no route and no valid slot leads to it.
 func (r *router) write(routes map[route]target) error {
-	removed := false
+	c, removed := r.tables.control, false
 	for way, to := range r.written {
 		if routes[way] == to {
 			continue
+		}
+		if guess := &c.guesses[way.digest()]; *guess == to.server {
+			*guess = 0
 		}
 		if err := r.tables.routes.Delete(way); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 			return fmt.Errorf("failed to remove a real server: %w", err)
@@ -89,11 +92,15 @@ func (r *router) write(routes map[route]target) error {
 		if _, ok := r.written[way]; ok {
 			continue
 		}
-		r.tables.control.servers[to.server] = server{hop: way.hop, service: to.service}
+		c.servers[to.server] = server{hop: way.hop, service: to.service}
+		*c.endpoint(to.service) = endpoint{way.VIP, way.Port, way.Kind}
 		if err := r.tables.routes.Put(way, to.server); err != nil {
 			return fmt.Errorf("failed to add a real server: %w", err)
 		}
 		r.written[way] = to
+		if way.Mark == 0 {
+			c.guesses[way.digest()] = to.server
+		}
 	}
 	return nil
 }

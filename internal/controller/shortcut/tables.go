@@ -1,6 +1,7 @@
 package shortcut
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -48,9 +49,24 @@ type control struct {
 	// Packets that these two exclude do not touch a slot. Their indices are two bytes of the packet as a native number.
 	addresses [1 << 16]byte // by the last two bytes of a served VIP: 1
 	ports     [1 << 16]byte // by destination port: the protocols that have a service there
+	// guesses has the index of a server whose route has that [route.digest], or 0. It saves most packets the lookup in the map routes.
+	guesses [1 << digestBits]uint16
 	// These two have the indices of the counters.
 	deadlines [counters.Capacity]atomic.Uint64 // of services, on CLOCK_BOOTTIME
-	servers   [counters.Capacity]server
+	servers   [counters.Capacity]server        // see also [control.endpoint]
+}
+
+// endpoint is the address of a service.
+type endpoint struct {
+	VIP  [16]byte // IPv4 at the start
+	Port [2]byte
+	Kind uint16
+}
+
+// endpoint returns the address of a service. It uses the element of servers with the service's index, which no server has.
+func (c *control) endpoint(service uint16) *endpoint {
+	const _ = unsafe.Sizeof(server{}) - unsafe.Sizeof(endpoint{}) // it must fit
+	return (*endpoint)(unsafe.Pointer(&c.servers[service]))
 }
 
 // server is a real server in one service.
@@ -76,6 +92,18 @@ type route struct {
 	Mark uint32  // of a service with a list of ports
 	Port [2]byte // 0 with a mark, and for a service with all ports
 	Kind uint16
+}
+
+// A digest has digestBits. digestFactor is 2³² divided by the golden ratio.
+const digestBits, digestFactor = 12, 0x9e3779b1
+
+// digest mixes the fields that usually distinguish routes, like [writer.guessServer].
+func (r *route) digest() uint32 {
+	sum, end := uint32(r.Kind), form{ipv6: r.Kind&kindIPv6 != 0}.addressSize()
+	for _, field := range [][]byte{r.Destination[4:], r.VIP[end-2:], r.Port[:]} {
+		sum = (sum + uint32(binary.NativeEndian.Uint16(field))) * digestFactor
+	}
+	return sum >> (32 - digestBits)
 }
 
 // tables are the maps of the programs.
