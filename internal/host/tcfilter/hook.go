@@ -117,6 +117,9 @@ func (k *hook) nameOf(id ebpf.ProgramID) string {
 	if record := k.recordOf(id); record != nil {
 		return record.Name
 	}
+	if name, ok := observers.Load(id); ok {
+		return fmt.Sprint(name)
+	}
 	return programName(id)
 }
 

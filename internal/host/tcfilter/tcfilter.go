@@ -34,7 +34,7 @@ var (
 	ShortcutIngress = Filter{Name: "drover_shortcut", Handle: 0xd05c}
 	ShortcutEgress  = Filter{Name: "drover_shortcut", Handle: 0xd05c, Egress: true}
 
-	Handshakes = Filter{Name: "drover_clients", Handle: 0xd0c1}
+	Handshakes = Filter{Name: "drover_clients"} // an [Observer]
 
 	ForwardIngress   = Filter{Name: "drover_forward", Handle: 0xd0d1}
 	ForwardEgress    = Filter{Name: "drover_forward", Handle: 0xd0d1, Egress: true}

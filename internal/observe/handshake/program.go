@@ -6,6 +6,8 @@ import (
 
 	"github.com/cilium/ebpf/asm"
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 const (
@@ -80,21 +82,40 @@ func etherType(t uint16) int32 {
 // families is the address families of the watched addresses.
 type families struct{ ipv4, ipv6 bool }
 
-// program returns the filter for the file descriptors of its maps. seed must be random, so that clients cannot choose their slots.
-func program(f families, table, ports, vips, preferred int, seed uint64) asm.Instructions {
-	return slices.Concat(skipUnsampled(f, ports), parse(int64(seed|1)), find(table), claim(ports, vips, preferred), update(), asm.Instructions{
-		asm.Mov.Imm(asm.R0, 0).WithSymbol("end"),
+// maps has the file descriptors of the program's maps.
+type maps struct {
+	table, ports, vips, preferred int
+	seed                          uint64 // must be random, so that clients cannot choose their slots
+}
+
+// forSockets returns the program as a socket filter, which passes no packet to the socket.
+func (m maps) forSockets(f families) asm.Instructions {
+	return append(skipUnsampled(f, m.ports), m.record(0, 0)...)
+}
+
+// forTCX returns the program for the ingress of Ethernet interfaces.
+func (m maps) forTCX() asm.Instructions {
+	return append(skipUnsampledInPlace(m.ports), m.record(tcfilter.EthernetHeader, tcfilter.Continue)...)
+}
+
+// record begins at "parse", records a packet whose IP header is at an offset, and ends at "end" with a result. In: rContext.
+func (m maps) record(ipHeader, result int32) asm.Instructions {
+	return slices.Concat(parse(ipHeader, int64(m.seed|1)), find(m.table), claim(m.ports, m.vips, m.preferred), update(), asm.Instructions{
+		asm.Mov.Imm(asm.R0, result).WithSymbol("end"),
 		asm.Return(),
 	})
 }
 
-func loadHeaders(at int32, symbol string) asm.Instructions {
-	out := asm.Instructions{asm.Mov.Imm(asm.R2, 0).WithSymbol(symbol)}
+// loadHeaders copies the packet from its IP header on to a location on the stack, or ends the program. Overwrites R0 to R5.
+func loadHeaders(ipHeader, at int32, symbol string) asm.Instructions {
+	const zero = asm.R2
+	out := asm.Instructions{asm.Mov.Imm(zero, 0).WithSymbol(symbol)}
 	for i := int16(header6); i < headersEnd; i += 8 { // without CAP_PERFMON, the verifier requires all of it to be initialised
-		out = append(out, asm.StoreMem(asm.RFP, i, asm.R2, asm.DWord))
+		out = append(out, asm.StoreMem(asm.RFP, i, zero, asm.DWord))
 	}
 	return append(out,
 		asm.Mov.Reg(asm.R1, rContext),
+		asm.Mov.Imm(asm.R2, ipHeader),
 		asm.Mov.Reg(asm.R3, asm.RFP),
 		asm.Add.Imm(asm.R3, at),
 		asm.Mov.Imm(asm.R4, headersEnd-at),
@@ -139,13 +160,44 @@ func skipUnsampled(f families, ports int) asm.Instructions {
 	}, test4, test6)
 }
 
+// skipUnsampledInPlace is like skipUnsampled, for an Ethernet frame and both families. It leaves a packet to parse if its driver has not
+// made the headers readable in place. Out: rContext. Overwrites R0 to R3.
+func skipUnsampledInPlace(ports int) asm.Instructions {
+	const field, counter, afterFlags, end = asm.R0, asm.R1, asm.R2, asm.R3
+	const flagsEnd = 14 // in the TCP header
+	test := func(header, protocol int16, symbol string) asm.Instructions {
+		return slices.Concat(asm.Instructions{
+			asm.Add.Imm(afterFlags, int32(tcfilter.EthernetHeader+header+flagsEnd)).WithSymbol(symbol),
+			asm.JGT.Reg(afterFlags, end, "parse"),
+			asm.LoadMem(field, afterFlags, protocol-header-flagsEnd, asm.Byte),
+			asm.JNE.Imm(field, unix.IPPROTO_TCP, "end"),
+			asm.LoadMem(field, afterFlags, -1, asm.Byte),
+			asm.JSet.Imm(field, flagSYN, "parse"),
+			asm.LoadMem(field, afterFlags, -flagsEnd, asm.Half),
+			asm.HostTo(asm.BE, field, asm.Half),
+		}, portCount(ports), asm.Instructions{
+			asm.LoadMem(field, counter, 0, asm.Word),
+			asm.JNE.Imm(field, 0, "parse"),
+			asm.Mov.Imm(asm.R0, tcfilter.Continue),
+			asm.Return(),
+		})
+	}
+	return slices.Concat(asm.Instructions{
+		asm.Mov.Reg(rContext, asm.R1),
+		asm.LoadMem(afterFlags, rContext, tcfilter.OffData, asm.Word),
+		asm.LoadMem(end, rContext, tcfilter.OffDataEnd, asm.Word),
+		asm.LoadMem(field, rContext, skbProtocol, asm.Word),
+		asm.JEq.Imm(field, etherType(unix.ETH_P_IPV6), "test ipv6"),
+	}, test(20, 9, "test ipv4"), test(40, 6, "test ipv6"))
+}
+
 // parse loads the headers of a TCP segment, and leaves the hash of its connection in rTag. rSlot is 4 or 6, for the family.
-func parse(seed int64) asm.Instructions {
+func parse(ipHeader int32, seed int64) asm.Instructions {
 	return slices.Concat(asm.Instructions{
 		asm.LoadMem(asm.R2, rContext, skbProtocol, asm.Word).WithSymbol("parse"),
 		asm.JEq.Imm(asm.R2, etherType(unix.ETH_P_IP), "ipv4"),
 		asm.JNE.Imm(asm.R2, etherType(unix.ETH_P_IPV6), "end"),
-	}, loadHeaders(header6, "ipv6"), asm.Instructions{
+	}, loadHeaders(ipHeader, header6, "ipv6"), asm.Instructions{
 		asm.LoadMem(asm.R1, asm.RFP, header6+6, asm.Byte),
 		asm.JNE.Imm(asm.R1, unix.IPPROTO_TCP, "end"),
 		asm.Mov.Imm(rSlot, 6),
@@ -158,7 +210,7 @@ func parse(seed int64) asm.Instructions {
 		asm.LoadMem(asm.R1, asm.RFP, destination6+8, asm.DWord),
 		asm.Add.Reg(rTag, asm.R1),
 		asm.Ja.Label("hash"),
-	}, loadHeaders(header4, "ipv4"), asm.Instructions{
+	}, loadHeaders(ipHeader, header4, "ipv4"), asm.Instructions{
 		asm.Mov.Imm(rSlot, 4),
 		asm.LoadMem(asm.R1, asm.RFP, header4+9, asm.Byte),
 		asm.JNE.Imm(asm.R1, unix.IPPROTO_TCP, "end"),

@@ -14,8 +14,6 @@ import (
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
-
-	"github.com/drover-lb/drover/internal/host/tap"
 )
 
 const (
@@ -37,13 +35,13 @@ type Watcher struct {
 	progress [buckets][2]progress
 	watched  map[netip.Addr]bool
 	seed     uint64
-	families families // of the attached filter
-	tap      int      // -1 before it is open
+	families families // of the filter for sockets
+	sensors  *sensors // nil before they are open
 }
 
-// Open attaches the filter to all interfaces of the network namespace. It watches no address yet.
+// Open attaches the program to all interfaces of the network namespace. It watches no address yet.
 func Open() (*Watcher, error) {
-	w := &Watcher{watched: make(map[netip.Addr]bool), seed: rand.Uint64(), tap: -1}
+	w := &Watcher{watched: make(map[netip.Addr]bool), seed: rand.Uint64(), families: families{ipv4: true}}
 	if err := w.open(); err != nil {
 		w.Close()
 		return nil, err
@@ -70,26 +68,13 @@ func (w *Watcher) open() error {
 	if err := cmp.Or(errs[:]...); err != nil {
 		return fmt.Errorf("failed to map the table of connections: %w", err)
 	}
-	tap, err := tap.Open(func(fd int) error { return w.attach(fd, families{ipv4: true}) })
-	if err == nil {
-		w.tap = tap
-	}
+	var err error
+	w.sensors, err = openSensors(w.maps().forSockets(w.families), w.maps().forTCX())
 	return err
 }
 
-// attach replaces the filter of a socket.
-func (w *Watcher) attach(fd int, f families) error {
-	filter, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "drover_clients", Type: ebpf.SocketFilter, License: "Apache-2.0",
-		Instructions: program(f, w.table.FD(), w.ports.FD(), w.vips.FD(), w.preferred.FD(), w.seed)})
-	if err != nil {
-		return fmt.Errorf("failed to load the socket filter: %w", err)
-	}
-	defer filter.Close() // the socket keeps it
-	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ATTACH_BPF, filter.FD()); err != nil {
-		return fmt.Errorf("failed to attach the socket filter: %w", err)
-	}
-	w.families = f
-	return nil
+func (w *Watcher) maps() maps {
+	return maps{w.table.FD(), w.ports.FD(), w.vips.FD(), w.preferred.FD(), w.seed}
 }
 
 // mapMemory returns the values of an array map, which fill a T.
@@ -102,9 +87,13 @@ func mapMemory[T any](w *Watcher, m *ebpf.Map) (*T, error) {
 	return (*T)(unsafe.Pointer(&b[0])), nil
 }
 
-// Watch sets the addresses whose connections are sampled.
+// Watch sets the addresses whose connections are sampled, and follows changes of the interfaces. Call it before each [Watcher.Scan].
 func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
-	var errs []error
+	disturbed, err := w.sensors.update()
+	if disturbed { // a connection whose packets were missed would look like a failure
+		w.scan(func(*progress, *slot) bool { return true })
+	}
+	errs := []error{err}
 	for a := range w.watched {
 		if !vips[a] {
 			errs = append(errs, w.vips.Delete(a.As16()))
@@ -116,9 +105,10 @@ func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
 		f.ipv4, f.ipv6 = f.ipv4 || a.Is4(), f.ipv6 || a.Is6()
 	}
 	if len(vips) > 0 && f != w.families {
-		if err := w.attach(w.tap, f); err != nil {
+		if err := w.sensors.setFilter(w.maps().forSockets(f)); err != nil {
 			return err
 		}
+		w.families = f
 	}
 	for a := range vips {
 		if w.watched[a] {
@@ -149,16 +139,28 @@ func preferenceKey(client netip.Addr) [8]byte {
 // Scan appends the outcomes since the last scan, at most two for each slot. It discards connections to addresses that are no longer
 // watched, because their packets may arrive at another director.
 func (w *Watcher) Scan(now time.Time, out []Outcome) []Outcome {
+	w.scan(func(p *progress, s *slot) (done bool) {
+		if !w.watched[netip.AddrFrom16(s.vip).Unmap()] {
+			return true
+		}
+		out, done = p.step(s, now, out)
+		return done
+	})
+	return out
+}
+
+// scan calls visit with a copy of each slot in use, and frees the slot if it is done.
+func (w *Watcher) scan(visit func(*progress, *slot) (done bool)) {
+	var s slot
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		for j := range b.tags {
 			if atomic.LoadUint32(&b.tags[j]) == 0 {
 				continue
 			}
-			s, done, counted := b.slots[j], true, !w.progress[i][j].decided
-			if w.watched[netip.AddrFrom16(s.vip).Unmap()] {
-				out, done = w.progress[i][j].step(&s, now, out)
-			}
+			s = b.slots[j]
+			counted := !w.progress[i][j].decided
+			done := visit(&w.progress[i][j], &s)
 			if counted && (done || w.progress[i][j].decided) {
 				atomic.AddUint32(&w.counts[binary.BigEndian.Uint16(s.ports[:])&portMask/4], ^uint32(0))
 			}
@@ -168,13 +170,12 @@ func (w *Watcher) Scan(now time.Time, out []Outcome) []Outcome {
 			}
 		}
 	}
-	return out
 }
 
-// Close detaches the filter.
+// Close detaches the program.
 func (w *Watcher) Close() {
-	if w.tap >= 0 {
-		_ = unix.Close(w.tap)
+	if w.sensors != nil {
+		w.sensors.close()
 	}
 	for _, b := range w.memory {
 		_ = unix.Munmap(b)
