@@ -5,6 +5,7 @@ package splice
 import (
 	"log/slog"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,30 @@ func TestLROIsTurnedOff(t *testing.T) {
 		if on != (times == 0) || logged != times {
 			t.Errorf("%s: LRO is on: %t; log:\n%s", name, on, &h.log)
 		}
+	}
+}
+
+// The change can reset a link, so a bond would lose all of its ports at once.
+func TestPortsOfABondChangeInTurn(t *testing.T) {
+	h := newDistributorHost(t, "link add bond1 type bond mode active-backup\nlink add card0 type bond\nlink add card1 type bond\n"+
+		"link set card0 master bond1\nlink set card1 master bond1\nlink set bond1 up")
+	names := []string{"bond1", "card0", "card1"}
+	for _, name := range names {
+		must(t, h.offload.Set(name, offload.LRO, true))
+	}
+	withLRO := func() []string {
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !h.offload.Has(name, offload.LRO) })
+	}
+	for range 2 {
+		if err := h.check(); err == nil || len(withLRO()) != 2 || withLRO()[0] != "bond1" {
+			t.Fatalf("LRO is on at %v; error: %v", withLRO(), err)
+		}
+	}
+	for bond, at := range h.cards.lastPort {
+		h.cards.lastPort[bond] = at.Add(-portPause)
+	}
+	if err := h.check(); err != nil || len(withLRO()) > 0 {
+		t.Errorf("after the pause, LRO is on at %v; error: %v", withLRO(), err)
 	}
 }
 
