@@ -57,10 +57,10 @@ func (l *ledger) open() []*incident {
 	return slices.DeleteFunc(l.sorted(), func(in *incident) bool { return !in.IsOpen() })
 }
 
-// freeKey returns key, with a number if an incident with it is open.
-func (l *ledger) freeKey(key string) string {
+// freeKey returns key, with a number if an incident with it is open, or has ended in this evaluation: its end must still be sent.
+func (l *ledger) freeKey(key string, now time.Time) string {
 	for n, free := 2, limitKey(key); ; n++ {
-		if in := l.incidents[free]; in == nil || !in.IsOpen() {
+		if in := l.incidents[free]; in == nil || (!in.IsOpen() && !in.Ended.Equal(now)) {
 			return free
 		}
 		free = limitKey(fmt.Sprintf("%s/%d", key, n))

@@ -99,7 +99,7 @@ func (t *tracker) openedRecently(now time.Time) bool {
 
 // begin opens an incident.
 func (t *tracker) begin(v *inventory, g *group, explained map[*entry][]*entry) {
-	in := &incident{Key: t.ledger.freeKey(g.key), Severity: problem.Degraded, Opened: v.Time, Tentative: t.vacant}
+	in := &incident{Key: t.ledger.freeKey(g.key, v.Time), Severity: problem.Degraded, Opened: v.Time, Tentative: t.vacant}
 	if g.entries[0].isOutage() {
 		in.Severity = problem.Critical
 	}
