@@ -3,10 +3,14 @@ package incident
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/notify"
 )
 
 func TestHandoverWithEmptyQueuesSendsNothing(t *testing.T) {
@@ -180,4 +184,98 @@ func TestManyEndsAtOnce(t *testing.T) {
 			t.Errorf("%d ends are kept", kept)
 		}
 	}
+}
+
+// queues are sinks that accept nothing.
+type queues map[string][]notify.Event
+
+func (q queues) IncidentSinks() map[string]slog.Level {
+	levels := make(map[string]slog.Level)
+	for name := range q {
+		levels[name] = slog.LevelInfo
+	}
+	return levels
+}
+
+func (q queues) SendIncident(sink string, e notify.Event) { q[sink] = append(q[sink], e) }
+
+func (q queues) RetainIncidents(sink string, keep func(*notify.Event) bool) {
+	q[sink] = slices.DeleteFunc(q[sink], func(e notify.Event) bool { return !keep(&e) })
+}
+
+func TestWhatStaysInAQueue(t *testing.T) {
+	now, first := time.Now(), []string{"first"}
+	ended := incident{Key: "k", Severity: problem.Degraded, Message: 2, Ended: now, Audience: first}
+	delivered, expired := ended, ended
+	delivered.Delivered, expired.Ended = first, now.Add(-maxEndAge-time.Second)
+	for name, c := range map[string]struct {
+		in        incident
+		queued    int64 // a message; 0 for none
+		overtaken bool
+		want      int // events in the queue
+	}{
+		"an undelivered end":                 {ended, 0, false, 1},
+		"it is too old":                      {expired, 0, false, 0},
+		"another director has delivered it":  {delivered, 2, false, 0},
+		"a later message than that":          {delivered, 3, false, 1},
+		"an older message has arrived since": {delivered, 2, true, 1},
+	} {
+		q := queues{"first": nil, "second": nil}
+		d := newDesk("d1", q)
+		d.ledger.incidents["k"] = &c.in
+		if c.queued > 0 {
+			q["first"] = []notify.Event{{Key: "k", Mark: incident{Message: c.queued}}}
+		}
+		if c.overtaken { // the repetition is in the queue
+			d.courier.routes[route{"first", "k"}] = &progress{message: 2, due: now.Add(requeueDelay), acceptedAt: now}
+		}
+		busy := d.courier.deliver(now, func(string) time.Duration { return 0 })
+		if len(q["first"]) != c.want || busy != (c.want > 0) {
+			t.Errorf("%s: the queue has %d events, and busy is %t", name, len(q["first"]), busy)
+		}
+	}
+}
+
+func TestDelayOfAnotherDirectorsMessage(t *testing.T) {
+	withSink := gossip.Incidents{Sinks: []string{"pager"}}
+	for name, c := range map[string]struct {
+		sender, other string
+		peer          peer
+		want          time.Duration
+	}{
+		"the sender":                {"d2", "d1", peer{withSink, true}, handoverDelay},
+		"the first standby":         {"d0", "d3", peer{withSink, true}, relayDelay},
+		"the second standby":        {"d0", "d1", peer{withSink, true}, 2 * relayDelay},
+		"the first one has failed":  {"d0", "d1", peer{withSink, false}, relayDelay},
+		"the first one has no sink": {"d0", "d1", peer{alive: true}, relayDelay},
+	} {
+		q, began := queues{"pager": nil}, time.Now()
+		d := newDesk("d2", q)
+		d.sender, d.peers, d.ledger.sinks = c.sender, map[string]peer{c.other: c.peer}, withSink.Sinks
+		d.ledger.incidents["k"] = &incident{Key: "k", Severity: problem.Degraded, Message: 1, Author: "d0"}
+		var waited time.Duration
+		for d.deliver(began); len(q["pager"]) == 0 && waited < time.Minute; d.deliver(began.Add(waited)) {
+			waited += time.Second
+		}
+		if waited != c.want {
+			t.Errorf("%s: got %s, want %s", name, waited, c.want)
+		}
+	}
+}
+
+func TestSenderWithoutAnActiveDirector(t *testing.T) {
+	members := []api.Member{{Name: "agent", Role: "realserver", State: "alive"}, {Name: "d1", Role: "director", State: "alive"}}
+	for want, c := range map[string]*api.Cluster{"d2": {}, "d1": {Groups: []api.Group{{}}, Members: members}} {
+		if got := newDesk("d2", queues{}).chooseSender(c); got != want {
+			t.Errorf("%+v: got %s, want %s", c, got, want)
+		}
+	}
+}
+
+func TestPlannedWorkOfALostDirectorIsOutdated(t *testing.T) {
+	s := newSite(t)
+	s.planned, s.failed = true, []string{"d2"}
+	s.d2.published.Planned = map[string]time.Time{"overdue " + fmt.Sprint(shortage.Key()): s.now.Add(-2 * time.Hour)}
+	s.run(10, shortage)
+	s.expect()
 }

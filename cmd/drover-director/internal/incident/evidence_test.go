@@ -1,7 +1,9 @@
 package incident
 
 import (
+	"fmt"
 	"net/netip"
+	"reflect"
 	"testing"
 	"time"
 
@@ -217,6 +219,10 @@ func TestEvidenceOfDistributors(t *testing.T) {
 	}
 	errors := []gossip.PoolState{{Name: "shop", Servers: 2, Serving: 2, Failing: true}}
 	rates, drained := map[string]float64{"shop": 1}, map[string]string{"shop/app1": "off"}
+	blog, manyRates := gossip.PoolState{Name: "blog", Failing: true}, make(map[string]float64)
+	for i := range gossip.MaxRates {
+		manyRates[fmt.Sprint(i)] = 1
+	}
 	for name, c := range map[string]struct {
 		w                  watch
 		distributor, agent string // states
@@ -228,6 +234,8 @@ func TestEvidenceOfDistributors(t *testing.T) {
 		"no requests":         {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0)}, false},
 		"requests":            {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0), Requests: rates}, true},
 		"requests fail":       {failing, "alive", "alive", gossip.Distributing{PoolStates: errors, Requests: rates}, false},
+		"rate is omitted":     {failing, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0), Requests: manyRates}, true},
+		"another pool fails":  {failing, "alive", "alive", gossip.Distributing{PoolStates: append(pool(2, 0), blog), Requests: rates}, true},
 		"member serves":       {server, "alive", "alive", gossip.Distributing{PoolStates: pool(2, 0)}, true},
 		"member is drained":   {server, "alive", "alive", gossip.Distributing{PoolStates: pool(1, 0), Out: drained}, false},
 		"member has left":     {server, "alive", "left", gossip.Distributing{PoolStates: pool(1, 0)}, false},
@@ -273,4 +281,165 @@ func TestWhatDisprovesASymptom(t *testing.T) {
 			t.Errorf("row %d: got %t", i, got)
 		}
 	}
+}
+
+func TestRequestsOfALostDistributorDisproveNothing(t *testing.T) {
+	record := &gossip.Distributing{Requests: map[string]float64{"shop": 1}}
+	v := inventoryOf(&Site{Cluster: &api.Cluster{Members: []api.Member{{State: "failed", Distributor: record}}}})
+	if v.disproves(problem.ClientsFailing.Code, &watch{Pool: "shop"}) {
+		t.Error("its last record counts")
+	}
+}
+
+func TestEvidenceThatAProblemNeeds(t *testing.T) {
+	of := func(k *problem.Kind, d problem.Details) api.Problem { return k.New(d) }
+	onServer := func(k *problem.Kind, vip string, severity problem.Severity) api.Problem {
+		return of(k, problem.Details{VIP: vip, Service: "web", Server: "web1", Severity: severity})
+	}
+	type needs struct {
+		symptoms []string
+		reporter string
+		poolSize int
+	}
+	for name, c := range map[string]struct {
+		p    api.Problem
+		want needs
+	}{
+		"a server fails its clients":   {onServer(problem.ServerUnreachable, webVIP, problem.Critical), needs{symptoms: []string{"server_unreachable"}}},
+		"its agent is unreachable":     {onServer(problem.ServerUnreachable, "", problem.Critical), needs{}},
+		"it is ejected":                {onServer(problem.ServerUnreachable, webVIP, problem.Degraded), needs{}},
+		"a member is down":             {down("web1"), needs{poolSize: 3}},
+		"a member has not rebooted":    {of(problem.PoolImpaired, problem.Details{Service: "db", Server: "db2", Subject: problem.ByReboot}), needs{poolSize: 2}},
+		"a node reports its disk":      {of(problem.Storage, problem.Details{Node: "d2"}), needs{reporter: "d2"}},
+		"the node is gone":             {of(problem.Storage, problem.Details{Node: "d9"}), needs{}},
+		"a standby is unavailable":     {noDirector, needs{}},
+		"a failover would fail":        {of(problem.FailoverAtRisk, problem.Details{Node: "d2"}), needs{}},
+		"no server replies":            {of(problem.ServersUnreachable, problem.Details{Node: "d2"}), needs{}},
+		"a failover ends the outage":   {of(problem.TableUnreachable, problem.Details{Node: "d1"}), needs{}},
+		"directors see the VIP's loss": {vipDown(webVIP), needs{}},
+	} {
+		s := newSite(t)
+		w := s.inventory(c.p).watchOf(&s.entryOf(c.p, 0).finding, nil)
+		if got := (needs{w.Symptoms, w.Reporter, w.PoolSize}); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestOutcomeOfAnAbsentProblem(t *testing.T) {
+	s := newSite(t)
+	longAgo := s.now.Add(-forgetAfter)
+	for name, c := range map[string]struct {
+		w    watch
+		want outcome
+	}{
+		"its reporter is unknown":   {watch{Reporter: "d9"}, outcome{}},
+		"its reporter is forgotten": {watch{Reporter: "d9", Unobserved: longAgo}, ended("no repair was observed within 3h0m0s (forget_after)")},
+		"a late repair":             {watch{Service: "web", Server: "web1", Unobserved: longAgo}, ended("web1 serves again")},
+		"a listed server":           {watch{Service: "web", Server: "web9"}, ended("web9 has left the specification")},
+		"a member of another pool":  {watch{Service: "web", Server: "mx1", PoolSize: 4}, ended("mx1 has left the specification")},
+	} {
+		if got := s.inventory().outcomeOf(&c.w, new(entry)); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestAwaitedEvidence(t *testing.T) {
+	since := time.Now()
+	for _, c := range []struct {
+		problems []watch
+		want     string
+	}{
+		{nil, ""},
+		{[]watch{{Unobserved: since}, {}}, ""},
+		{[]watch{{Unobserved: since, Code: problem.NoRedundancy.Code, Pool: "shop"}}, "shop has redundancy again"},
+		{[]watch{{Unobserved: since, Server: "a"}}, "a serves again, is replaced, or is deleted with drover server delete a"},
+		{[]watch{{Unobserved: since, Reporter: "a"}}, "a runs again, or is deleted with drover server delete a"},
+	} {
+		if got := awaitedBy(&incident{Problems: c.problems}); got != c.want {
+			t.Errorf("%+v: got %q, want %q", c.problems, got, c.want)
+		}
+	}
+}
+
+func TestReviewOfAFailedServer(t *testing.T) {
+	longAgo := newSite(t).now.Add(-forgetAfter)
+	member := watch{Service: "mail", Server: "mx1", PoolSize: 2}
+	type result struct{ over, unobserved, named bool }
+	for name, c := range map[string]struct {
+		w      watch
+		change func(s *site, e *entry)
+		want   result
+	}{
+		"its agent runs":    {member, func(*site, *entry) {}, result{named: true}},
+		"its agent is gone": {member, func(s *site, _ *entry) { s.failed = []string{"mx1"} }, result{unobserved: true, named: true}},
+		"it is listed":      {watch{Service: "mail", Server: "mx1"}, func(s *site, _ *entry) { s.failed = []string{"mx1"} }, result{named: true}},
+		"it is replaced while no director is active": {member, func(s *site, _ *entry) {
+			s.failed, s.services["mail"], s.d1.tracker.vacant = []string{"mx1"}, []string{"mx1", "mx2", "mx3"}, true
+		}, result{unobserved: true, named: true}},
+		"it has just been forgotten": {watch{Service: "mail", Server: "mx1", Unobserved: longAgo},
+			func(_ *site, e *entry) { e.present = false }, result{unobserved: true, named: true}},
+		"release 0.9 has stored it":  {watch{}, func(*site, *entry) {}, result{named: true}},
+		"the same, but it is absent": {watch{}, func(_ *site, e *entry) { e.present = false }, result{}},
+	} {
+		s := newSite(t)
+		e := s.entryOf(down("mx1"), 60)
+		c.w.ID, e.doubted, s.d1.tracker.entries[e.id] = e.id, s.now, e
+		c.change(s, e)
+		_, over := s.d1.tracker.review(s.inventory(down("mx1")), &c.w)
+		if got := (result{over, !c.w.Unobserved.IsZero(), c.w.Server != ""}); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestOutageRemembersAnEarlierSymptom(t *testing.T) {
+	s := newSite(t)
+	s.idle = true
+	s.run(10, clientsFail("web", true))
+	s.run(10, outage)
+	s.run(60)
+	s.expect(webFails)
+}
+
+func TestStandbyLearnsThatEvidenceHasCeased(t *testing.T) {
+	s := newSite(t)
+	s.services["mail"] = []string{"mx1", "mx2", "mx3", "mx4"}
+	s.run(10, down("mx1"), down("mx2"), down("mx3"))
+	s.drained = []string{"mx1"}
+	s.run(4, down("mx2"), down("mx3"))
+	if w := s.d2.ledger.open()[0].Problems[0]; w.Server != "mx1" || w.Unobserved.IsZero() {
+		t.Errorf("got %+v", w)
+	}
+}
+
+func TestWhoForgetsAReplacedServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		server, active string
+		role           role
+		want           bool
+	}{
+		"the sender":                 {"mx9", "d1", sending, true},
+		"a standby":                  {"mx9", "d2", following, false},
+		"a director that is cut off": {"mx9", "", sending, false},
+		"it is still a member":       {"mx1", "d1", sending, false},
+	} {
+		s := newSite(t)
+		s.active, s.failed = c.active, []string{"mx1"}
+		s.d1.ledger.incidents["k"] = &incident{Key: "k", Ended: s.now, Replaced: []string{c.server}}
+		s.d1.tracker.step(s.inventory().Site, c.role)
+		if forgotten := !s.d1.tracker.replacedServers()[c.server]; forgotten != c.want {
+			t.Errorf("%s: got %t", name, forgotten)
+		}
+	}
+}
+
+func TestReplacedServerOnlyLosesItsOwnIncident(t *testing.T) {
+	s := newSite(t)
+	s.failed = []string{"mx1"}
+	s.d1.ledger.incidents["host/mx2"] = &incident{Key: "host/mx2", Ended: s.now, Replaced: []string{"mx1"}}
+	s.run(40, down("mx1"), down("mx2"))
+	s.run(10, down("mx1"), down("mx2"), problem.ServerFails.New(problem.Details{Service: "mail", Server: "mx1"}))
+	s.expect("d1 open host/mx2", "d1 open partial-outage/service/mail")
 }

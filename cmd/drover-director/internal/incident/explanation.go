@@ -59,7 +59,6 @@ func (r *reported) explanation(e *entry) (found *entry) {
 	}
 	for _, x := range append(candidates, r.unindexed...) {
 		switch {
-		case x == e:
 		case x.isOutage() && e.isOutage():
 			if x.includesOutage(e) {
 				return x

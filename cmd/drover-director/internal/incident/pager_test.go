@@ -2,7 +2,11 @@ package incident
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +32,7 @@ func (channelSinks) RetainIncidents(string, func(*notify.Event) bool) {}
 
 func startPager(t *testing.T, n *cluster.Node) (*Pager, channelSinks) {
 	sinks := make(channelSinks, 100)
-	p := New(Options{Node: n, Foreign: func() []string { return nil }, Sinks: sinks, Log: slog.New(slog.DiscardHandler)})
+	p := New(Options{Node: n, Foreign: func() []string { return []string{"foreign"} }, Sinks: sinks, Log: slog.New(slog.DiscardHandler)})
 	runtest.Start(t, func(ctx context.Context) error { p.Run(ctx); return nil })
 	return p, sinks
 }
@@ -102,4 +106,63 @@ func TestOnlyAnUndeliveredIncidentIsRetracted(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFailureToShareIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := gossiptest.Join(t, new(clustertest.Network), "d1", cluster.Director)
+		for i := range cluster.MaxRecords {
+			_ = n.Publish(fmt.Sprint("other", i), nil) // the last ones may exceed the limit already
+		}
+		var log strings.Builder
+		New(Options{Node: n, Foreign: func() []string { return nil }, Sinks: queues{}, Log: slog.New(slog.NewTextHandler(&log, nil))}).exchange()
+		if !strings.Contains(log.String(), "failed to share") {
+			t.Errorf("got %q", &log)
+		}
+	})
+}
+
+func TestRetract(t *testing.T) {
+	opened := time.Now()
+	doubtful := incident{Key: "k", Opened: opened, Tentative: true}
+	for name, c := range map[string]struct {
+		known           *incident
+		state           string
+		retracted, kept bool
+	}{
+		"it is forgotten":               {nil, notify.Resolved, true, false},
+		"it is tentative":               {&doubtful, notify.Open, true, false},
+		"a sink has its beginning":      {&incident{Opened: opened}, notify.Open, true, true},
+		"that sink needs its end":       {&incident{Opened: opened}, notify.Resolved, false, true},
+		"a later one has its key":       {&incident{Opened: opened.Add(time.Minute)}, notify.Resolved, true, true},
+		"the later one is in doubt too": {&incident{Opened: opened.Add(time.Minute), Tentative: true}, notify.Open, true, true},
+	} {
+		p := &Pager{desk: newDesk("d1", queues{}), changed: make(chan struct{}, 1)}
+		if c.known != nil {
+			p.desk.ledger.incidents["k"] = c.known
+		}
+		retracted := p.Retract(&notify.Event{Key: "k", State: c.state, Mark: doubtful})
+		if kept := len(p.desk.ledger.incidents) > 0; retracted != c.retracted || kept != c.kept {
+			t.Errorf("%s: retracted is %t, and kept is %t", name, retracted, kept)
+		}
+	}
+	if got := Doubtful(&notify.Event{Mark: incident{Opened: opened}}); !got.IsZero() {
+		t.Errorf("an ordinary incident is doubtful since %s", got)
+	}
+}
+
+func TestPeersAreTheOtherDirectorsOfTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := new(clustertest.Network)
+		n1, _ := gossiptest.Join(t, net, "d1", cluster.Director)
+		p, _ := startPager(t, n1)
+		for _, name := range []string{"d2", "foreign"} {
+			n, _ := gossiptest.Join(t, net, name, cluster.Director, n1.Address().String())
+			startPager(t, n)
+		}
+		time.Sleep(5 * time.Second) // for gossip
+		if got := slices.Collect(maps.Keys(p.peers())); !slices.Equal(got, []string{"d2"}) {
+			t.Errorf("got %q", got)
+		}
+	})
 }

@@ -68,6 +68,7 @@ type site struct {
 	idle      bool                     // no client or echo arrives
 	unserved  []string                 // the same for some VIPs
 	isolated  map[string][]api.Problem // the problems of a director that is cut off from the others
+	rivals    []api.Rival              // directors that still claim the group
 	sent      []notify.Event
 
 	inMaintenance bool // an unavailable standby is
@@ -95,7 +96,7 @@ func (s *site) start(d *director, file []byte) {
 }
 
 func (s *site) cluster(node string) *api.Cluster {
-	c := &api.Cluster{Node: node, Directors: []string{"d1", "d2"}, Groups: []api.Group{{Name: "default", Active: s.active}}}
+	c := &api.Cluster{Node: node, Directors: []string{"d1", "d2"}, Groups: []api.Group{{Name: "default", Active: s.active, Rivals: s.rivals}}}
 	c.Members = []api.Member{
 		{Name: "d1", Role: "director", Address: "10.0.0.1:7946", Voter: true},
 		{Name: "d2", Role: "director", Address: "10.0.0.2:7946", Voter: true},
@@ -207,6 +208,28 @@ func (s *site) step(d, other *director, survey Site) {
 		}
 	}
 	d.published = new(d.record())
+}
+
+// inventory returns what d1 finds.
+func (s *site) inventory(problems ...api.Problem) *inventory {
+	survey := s.survey(problems)
+	survey.Cluster = s.cluster("d1")
+	return inventoryOf(&survey)
+}
+
+// entryOf returns the first finding of a problem, which is its outage if it is critical. It has been present for some seconds.
+func (s *site) entryOf(p api.Problem, seconds int) *entry {
+	v := s.inventory(p)
+	return &entry{finding: v.findings(v.hosts)[0], first: s.now.Add(-time.Duration(seconds) * time.Second), last: s.now, present: true}
+}
+
+// untilMessage returns the seconds from the next evaluation to the one that causes a message, at most 100.
+func (s *site) untilMessage(problems ...api.Problem) (seconds int) {
+	s.sent = nil
+	for s.run(2, problems...); len(s.sent) == 0 && seconds < 100; seconds += 2 {
+		s.run(2, problems...)
+	}
+	return seconds
 }
 
 // expect compares the messages since the last call, and returns the text of the last one.

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -132,4 +135,56 @@ func TestLargeRecordKeepsItsOutages(t *testing.T) {
 	if len(r.List[0].Problems) != 5000 {
 		t.Error("the original is changed")
 	}
+}
+
+func TestWarningsAboutTheFile(t *testing.T) {
+	for name, c := range map[string]struct {
+		create func(path string) error
+		want   string // in the log; "" for an empty one
+	}{
+		"missing":    {func(string) error { return nil }, ""},
+		"valid":      {func(path string) error { return os.WriteFile(path, []byte(fileOf09), 0o600) }, ""},
+		"damaged":    {func(path string) error { return os.WriteFile(path, []byte("[{"), 0o600) }, "JSON"},
+		"unreadable": {func(path string) error { return os.Mkdir(path, 0o700) }, fileName},
+	} {
+		var log strings.Builder
+		s := newStore(t.TempDir(), slog.New(slog.NewTextHandler(&log, nil)))
+		if err := c.create(s.path); err != nil {
+			t.Fatal(err)
+		}
+		s.load()
+		got := log.String()
+		blamesSyntax := strings.Contains(got, "JSON")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || blamesSyntax != (name == "damaged") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyChangesAreStored(t *testing.T) {
+	for name, c := range map[string]struct {
+		record gossip.Incidents
+		want   int
+	}{
+		"a sink":       {gossip.Incidents{Sinks: []string{"pager"}}, 0},
+		"an incident":  {gossip.Incidents{List: []incident{{Key: "k"}}}, 1},
+		"planned work": {gossip.Incidents{Planned: map[string]time.Time{"id": {}}}, 1},
+	} {
+		s := newStore("", nil)
+		s.update(&c.record)
+		if got := len(s.changed); got != c.want {
+			t.Errorf("%s: %d writes are due", name, got)
+		}
+	}
+}
+
+func TestNothingIsStoredWithoutADirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		newStore("", slog.New(slog.DiscardHandler)).run(ctx, func() gossip.Incidents {
+			t.Error("the file is written")
+			return gossip.Incidents{}
+		})
+	})
 }

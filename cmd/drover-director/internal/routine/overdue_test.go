@@ -17,7 +17,9 @@ func TestOverdueNamesTheCommand(t *testing.T) {
 			{Name: "d1", Role: "director", State: "alive"},
 			{Name: "d2", Role: "director", State: "alive", Ineligible: maintenance},
 			{Name: "d3", Role: "director", State: "left"},
-			{Name: "proxy1", State: "alive", Distributor: &api.Distributing{Out: map[string]string{"shop/app1": "off", "blog/app2": "off"}}},
+			{Name: "proxy1", State: "alive",
+				Distributor: &api.Distributing{Out: map[string]string{"shop/app1": "off", "blog/app2": "off", "shop/app3": "down"}}},
+			{Name: "proxy2", State: "failed", Distributor: &api.Distributing{Out: map[string]string{"shop/app4": "off"}}},
 		}}}
 	w.Servers.Add(&api.Service{Name: "web", Servers: []api.Server{{Name: "web1", State: api.Drained, Health: "down", Drain: new(api.Drain),
 		Reasons: []api.Reason{{Source: "specification", Change: "drover server undrain web web1"}}}}})
@@ -34,9 +36,20 @@ func TestOverdueNamesTheCommand(t *testing.T) {
 	if _, ok := w.Overdue(new(problem.StandbyUnavailable.New(problem.Details{Node: "d3"}))); ok {
 		t.Error("a stop is taken for a maintenance")
 	}
+	if _, ok := w.Overdue(new(problem.Routing.New(problem.Details{Node: "d2"}))); ok {
+		t.Error("the withdrawn routes of a maintenance are overdue")
+	}
 	w.Cluster.Members[2].State = "alive"
 	if _, ok := w.Overdue(&standby); ok {
 		t.Error("a maintenance is overdue although another standby remains")
+	}
+	w.Cluster.Members[2].Ineligible = map[string]gossip.Ineligibility{"default": {Text: "a tracker fails"}}
+	if _, ok := w.Overdue(&standby); !ok {
+		t.Error("a standby counts although it cannot take over")
+	}
+	w.Cluster.Node, w.Cluster.Maintenance, w.Cluster.Members[1].Ineligible = "d2", true, nil
+	if _, ok := w.Overdue(&standby); !ok {
+		t.Error("a director ignores its own maintenance")
 	}
 }
 

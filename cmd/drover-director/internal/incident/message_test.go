@@ -1,0 +1,32 @@
+package incident
+
+import (
+	"testing"
+
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+func TestFixesOfAMessage(t *testing.T) {
+	fix := func(k *problem.Kind, text string) problem.Problem { return k.New(problem.Details{Fix: text}) }
+	for want, list := range map[string][]problem.Problem{
+		"a; b":                  {fix(problem.Host, ""), fix(problem.Host, "a"), fix(problem.Host, "a"), fix(problem.Host, "b"), fix(problem.Host, "c")},
+		"renew the certificate": {certificate},
+		"open port 80":          {fix(problem.OrderFailed, "open port 80")},
+	} {
+		if got := fixes(list); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestMessageNamesAnOnlyServer(t *testing.T) {
+	s := newSite(t)
+	one, two := s.entryOf(down("web1"), 0), s.entryOf(down("web2"), 0)
+	for want, members := range map[string][]*entry{"web1": {one}, "": {one, two}} {
+		var in incident
+		describe(&in, members, nil)
+		if in.Server != want {
+			t.Errorf("got %q, want %q", in.Server, want)
+		}
+	}
+}
