@@ -1,11 +1,16 @@
 package health
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // The steps are those of [TestProvisionalFailures].
@@ -98,6 +103,152 @@ func TestHungPrimaryIsNotRemembered(t *testing.T) {
 		m.noteKept(true, mayBePrimary, now)
 		if m.KeptLate.Equal(now) == mayBePrimary {
 			t.Errorf("mayBePrimary is %t: got %v", mayBePrimary, m.KeptLate)
+		}
+	}
+}
+
+func TestWhenALateServerIsRemembered(t *testing.T) {
+	now := time.Now()
+	earlier := now.Add(-time.Minute)
+	for name, c := range map[string]struct {
+		m                     member
+		wasKept, mayBePrimary bool
+		want                  time.Time
+	}{
+		"it passes":                {member{Memory: Memory{Checks: Up}}, false, false, time.Time{}},
+		"it replies with an error": {member{Memory: Memory{Checks: Down, Unfit: true}}, false, false, time.Time{}},
+		"panic mode has ended":     {member{Memory: Memory{Checks: Down}}, false, true, earlier},
+		"it is kept as silent":     {member{Memory: Memory{Checks: Down}, suspect: true}, true, false, earlier},
+	} {
+		c.m.KeptLate = earlier
+		c.m.noteKept(c.wasKept, c.mayBePrimary, now)
+		if !c.m.KeptLate.Equal(c.want) {
+			t.Errorf("%s: got %v, want %v", name, c.m.KeptLate, c.want)
+		}
+	}
+}
+
+func TestNextLate(t *testing.T) {
+	for i, c := range []struct {
+		late  bool
+		state State
+		err   error
+		want  bool
+	}{
+		{true, Down, nil, true},
+		{true, Up, nil, false},
+		{false, Down, nil, false},
+		{false, Up, errLate, true},
+		{true, Down, errSilent, true},
+		{true, Down, errWrong, false},
+		{false, Down, &ReplyError{errLate}, false},
+	} {
+		x := newScene(t, byDefault, errLate).first
+		x.late, x.track.State = c.late, c.state
+		if got := x.nextLate(c.err); got != c.want {
+			t.Errorf("row %d: got %t", i, got)
+		}
+	}
+}
+
+func TestIsLate(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(s *scene)
+		want   bool
+	}{
+		"its check is late":             {unchanged, true},
+		"another check gets a reply":    {func(s *scene) { s.inputs[0].Replied = true }, false},
+		"the late check is still up":    {func(s *scene) { s.first.track.State = Up }, false},
+		"the active director disagrees": {func(s *scene) { s.follow(Verdict{State: Down}) }, false},
+	} {
+		s := newScene(t, byDefault, errLate)
+		s.first.late = true
+		c.change(s)
+		if got := s.engine.isLate(s.service, 0); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestKeptOnlyAsLate(t *testing.T) {
+	for _, c := range []struct {
+		keys             string
+		kept, late, want bool
+	}{
+		{removes, true, true, true},
+		{removes, false, true, false},
+		{removes, true, false, false},
+		{byDefault, true, true, false},
+		{"checks: http, health: {on_fail: remove, panic_threshold: 50}", true, true, false},
+		{"checks: http, health: {on_fail: remove, panic_threshold: 99, sorry_server: 10.0.0.99}", true, true, false},
+	} {
+		s := newScene(t, c.keys, errLate)
+		replica := s.with(Verdict{Memory: Memory{Replied: true}})
+		if got := s.keptOnlyAsLate(replica, &Verdict{Kept: c.kept, Memory: Memory{Late: c.late}}); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
+func TestSlowService(t *testing.T) {
+	for _, c := range []struct{ panics, kept, late, want bool }{
+		{true, true, true, true}, {false, true, true, false}, {true, false, true, false}, {true, true, false, false},
+	} {
+		s := new(scene).with(Verdict{Kept: c.kept, Memory: Memory{Late: c.late}})
+		s.Panics = c.panics
+		if got := s.Slow(); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
+// kept has a letter for each server: k if panic mode keeps it, and K if it also remembers it as late.
+func TestWhomPanicModeKeeps(t *testing.T) {
+	now := time.Now()
+	type server struct {
+		member
+		Input
+	}
+	fell := func(m Memory, in Input) server {
+		m.Checks, m.Fell, m.Late, in.Weight = Down, cmp.Or(m.Fell, now), in.Late, 1
+		return server{member{Memory: m, state: Down}, in}
+	}
+	silent, late, spared := fell(Memory{}, Input{}), fell(Memory{}, Input{Late: true}), fell(Memory{Spared: true}, Input{})
+	replies, gone := fell(Memory{Unfit: true}, Input{Replied: true}), fell(Memory{}, Input{Cause: CauseHostGone})
+	longAgo := now.Add(-time.Hour)
+	for name, c := range map[string]struct {
+		servers    []server
+		roles      bool
+		kept, news string
+	}{
+		"they fail a check on trial":    {[]server{spared, spared}, false, "--", ""},
+		"one is not checked yet":        {[]server{{Input: Input{Weight: 1}}, silent}, false, "--", ""},
+		"one is drained":                {[]server{{member: silent.member}, silent}, false, "-k", "at once"},
+		"one is no longer late":         {[]server{fell(Memory{Fell: longAgo, KeptLate: now}, Input{}), silent}, false, "-k", "at once"},
+		"one has been late for long":    {[]server{fell(Memory{Fell: longAgo}, Input{Late: true}), silent}, false, "-k", "at once"},
+		"one has a full queue":          {[]server{late, silent}, false, "Kk", "too late"},
+		"one is lost":                   {[]server{late, gone}, false, "K-", "too late"},
+		"one replies":                   {[]server{late, replies}, false, "K-", "too late"},
+		"a replica replies":             {[]server{late, replies}, true, "k-", "too late"},
+		"no server with a role replies": {[]server{late, late}, true, "KK", "too late"},
+	} {
+		p, inputs := pool{hasRoles: c.roles}, []Input(nil)
+		for _, s := range c.servers {
+			p.members, inputs = append(p.members, s.member), append(inputs, s.Input)
+		}
+		news, kept := fmt.Sprint(p.suspect(&spec.Health{Panic: spec.DefaultPanic}, inputs, now, time.Second)), ""
+		for _, m := range p.members {
+			switch {
+			case !m.suspect:
+				kept += "-"
+			case m.KeptLate.IsZero():
+				kept += "k"
+			default:
+				kept += "K"
+			}
+		}
+		if kept != c.kept || p.panics != (c.news != "") || !strings.Contains(news, c.news) {
+			t.Errorf("%s: got %s and %s, want %s and %q", name, kept, news, c.kept, c.news)
 		}
 	}
 }

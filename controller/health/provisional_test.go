@@ -284,3 +284,154 @@ func playSteps(t *testing.T, options, servers, steps string) {
 		}
 	})
 }
+
+func TestMarkProvisional(t *testing.T) {
+	down, heldDown := Verdict{State: Down, Memory: Memory{Checks: Down}}, Verdict{State: Down, Memory: Memory{Checks: Up}}
+	waiting, rejecting := Verdict{State: Down, Provisional: true}, Verdict{State: Down, Provisional: true, Rejecting: true}
+	stillUp := func(s *scene) { s.follow(Verdict{State: Up}) }
+	type result struct{ provisional, rejecting, outage bool }
+	for name, c := range map[string]struct {
+		keys    string
+		was, is Verdict
+		change  func(s *scene)
+		want    result
+	}{
+		"the active director does not know yet": {byDefault, Verdict{}, down, stillUp, result{provisional: true}},
+		"the same with remove":                  {removes, Verdict{}, down, stillUp, result{}},
+		"held down after a silence":             {byDefault, waiting, heldDown, unchanged, result{provisional: true}},
+		"held down after rejections":            {byDefault, rejecting, heldDown, unchanged, result{provisional: true, rejecting: true}},
+		"held down with remove":                 {removes, waiting, heldDown, unchanged, result{provisional: true}},
+		"remove is set while it is held down":   {removes, rejecting, heldDown, unchanged, result{}},
+		"silent after rejections":               {byDefault, rejecting, down, unchanged, result{provisional: true, rejecting: true}},
+		"silent after a takeover":               {byDefault, waiting, down, unchanged, result{provisional: true, outage: true}},
+	} {
+		s := newScene(t, c.keys, errSilent)
+		c.change(s)
+		out := s.with(c.is)
+		s.engine.markProvisional(s.service, s.with(c.was), out, s.now)
+		v := out.Servers[s.key]
+		if got := (result{v.Provisional, v.Rejecting, s.suspicions[s.key].outage}); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+// The second server has replied last, and the third before it.
+func TestWitness(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(s *scene, second *target)
+		want   int
+	}{
+		"the latest reply":       {func(*scene, *target) {}, 1},
+		"the third is later":     {func(s *scene, x *target) { x.history.probed = s.now.Add(-time.Minute) }, 2},
+		"it has never replied":   {func(_ *scene, x *target) { x.history.reached = false }, 2},
+		"its check needs none":   {func(_ *scene, x *target) { x.Check.ReplyOptional = true }, 2},
+		"it is on the same host": {func(s *scene, _ *target) { s.engine.own.addresses[s.inputs[1].Key.Addr] = true }, 2},
+	} {
+		s := newScene(t, byDefault, errSilent)
+		s.targets[2][0].history.probed = s.now.Add(-time.Second)
+		c.change(s, s.targets[1][0])
+		if s.confirmation().witness != s.targets[c.want][0] {
+			t.Errorf("%s: the witness is not server %d", name, c.want)
+		}
+	}
+}
+
+func TestAnyFallingServerCounts(t *testing.T) {
+	s := newScene(t, byDefault, errSilent)
+	s.probe(s.targets[1][0], errSilent)
+	s.probe(s.targets[2][0], errSilent)
+	s.inputs[2].State = Down
+	if !s.confirmation().falling {
+		t.Error("the third server hides that the second is silent but still up")
+	}
+}
+
+func TestOwnAddressesAreListed(t *testing.T) {
+	var own ownAddresses
+	if now := time.Now(); !own.contains(netip.MustParseAddr("127.0.0.1"), now) {
+		t.Errorf("got %v", own.addresses)
+	}
+}
+
+// In each row, the suspicion has just begun.
+func TestConfirms(t *testing.T) {
+	reported := func(s *scene) { s.inputs[0].Cause, s.first.track.State = CauseNotListening, Up }
+	history := func(results ...error) func(*scene) { return func(s *scene) { s.probe(s.first, results...) } }
+	for name, c := range map[string]struct {
+		keys   string
+		change func(s *scene)
+		want   bool
+	}{
+		"three wrong replies":             {removes, unchanged, true},
+		"panic mode may yet begin":        {"checks: http, health: {panic_threshold: 50}", unchanged, false},
+		"only one since it has passed":    {removes, history(nil, errWrong), false},
+		"only one since a rejection":      {byDefault, history(errRefused, errWrong), false},
+		"the check is still up":           {removes, func(s *scene) { s.first.track.State = Up }, false},
+		"the check is on trial":           {removes, func(s *scene) { s.trial.checks = map[spec.Check]bool{*s.first.Check: true} }, false},
+		"its agent reports a closed port": {removes, reported, true},
+		"that report is old":              {removes, func(s *scene) { reported(s); s.inputs[0].Replied = false }, false},
+		"a closed port by default":        {byDefault, reported, false},
+	} {
+		s := newScene(t, c.keys, errWrong)
+		c.change(s)
+		if got := s.confirmation().confirms(0, &suspicion{began: s.now, since: s.now}); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestSuccessResetsTheFaults(t *testing.T) {
+	s := newScene(t, byDefault, errWrong)
+	s.probe(s.first, nil)
+	if got := s.first.history.faults; got != 0 {
+		t.Errorf("got %d", got)
+	}
+}
+
+// In each row, the suspicion has begun a minute ago. The times are relative to now.
+func TestObserve(t *testing.T) {
+	const began, confirmation, none = -time.Minute, 600 * time.Millisecond, time.Hour
+	for name, c := range map[string]struct {
+		witnessed bool
+		replied   time.Duration // the last probe of a witness
+		deadline  time.Duration
+		proven    bool
+	}{
+		"a witness keeps replying":        {true, 0, began + confirmation, true},
+		"it has not replied since":        {true, began, began + confirmation, false},
+		"it has only begun to reply":      {false, 0, confirmation, false},
+		"it has replied before the fault": {false, 2 * began, began + confirmation, false},
+		"no server replies":               {false, none, began + outageGrace, true},
+	} {
+		s := newScene(t, byDefault, errSilent)
+		x := s.confirmation()
+		x.witness.history.probed = s.now.Add(c.replied)
+		if c.replied == none {
+			x.witness = nil
+		}
+		deadline, proven := x.observe(&suspicion{began: s.now.Add(began), since: s.now.Add(began), witnessed: c.witnessed})
+		if got := deadline.Sub(s.now); got != c.deadline || proven != c.proven {
+			t.Errorf("%s: got %s and %t", name, got, proven)
+		}
+	}
+}
+
+func TestRunningProbeIsNotRepeated(t *testing.T) {
+	s := newScene(t, byDefault, errSilent)
+	since, due := s.now.Add(time.Second), s.now.Add(time.Minute)
+	s.first.began, s.first.due = since, due
+	if s.confirmation().probedSince(s.first, since) || !s.first.due.Equal(due) {
+		t.Errorf("the next probe is due after %s", s.first.due.Sub(s.now))
+	}
+}
+
+func TestEarliestEvaluationPrevails(t *testing.T) {
+	s := newScene(t, byDefault, errSilent)
+	for _, seconds := range []time.Duration{2, 1, 3} {
+		s.confirmation().evaluateAt(s.now.Add(seconds * time.Second))
+	}
+	if got := s.next.Sub(s.now); got != time.Second {
+		t.Errorf("got %s", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 func TestResetDelay(t *testing.T) {
@@ -91,5 +92,127 @@ func TestResets(t *testing.T) {
 		{"weight_0", http + ", health: {on_fail: weight_0}", "Suu 5m 011; takeover 1m 011"},
 	} {
 		t.Run(tc.name, func(t *testing.T) { playSteps(t, tc.options, threeAddresses, tc.steps) })
+	}
+}
+
+func TestFaultOf(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys    string
+		failure error
+		change  func(s *scene)
+		want    Fault
+	}{
+		"held down":                        {byDefault, errWrong, func(s *scene) { s.inputs[0].State = Up }, FaultNone},
+		"ejected":                          {byDefault, errWrong, func(s *scene) { s.inputs[0].Cause = CauseEjected }, FaultNone},
+		"a closed port":                    {byDefault, errRefused, unchanged, FaultRejects},
+		"the same with remove_if_lost":     {removesIfLost, errRefused, unchanged, FaultFails},
+		"its check passes without a reply": {byDefault, errWrong, func(s *scene) { s.first.Check.ReplyOptional = true }, FaultLost},
+	} {
+		s := newScene(t, c.keys, c.failure)
+		c.change(s)
+		if got := s.confirmation().faultOf(0); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// In each row, the fault has lasted for a minute.
+func TestResetIsDue(t *testing.T) {
+	fenced := func(s *scene) { s.first.fenced = true }
+	for name, c := range map[string]struct {
+		keys       string
+		failure    error
+		change     func(s *scene)
+		kept, want bool
+	}{
+		"it fails":                   {byDefault, errWrong, unchanged, false, true},
+		"panic mode keeps it":        {byDefault, errWrong, unchanged, true, false},
+		"it fails despite a fence":   {byDefault, errWrong, fenced, false, true},
+		"a fence drops the probes":   {byDefault, errSilent, fenced, false, false},
+		"this check is still up":     {byDefault, errWrong, func(s *scene) { s.first.track.State = Up }, false, false},
+		"the last probe was refused": {byDefault, errWrong, func(s *scene) { s.probe(s.first, errRefused) }, false, false},
+		"the last probe has passed":  {byDefault, errWrong, func(s *scene) { s.probe(s.first, nil) }, false, false},
+		"its host is lost":           {removesIfLost, errSilent, func(s *scene) { s.probe(s.hosts[0], errSilent) }, false, true},
+		"the others are falling silent": {removesIfLost, errSilent, func(s *scene) {
+			for _, x := range []*target{s.hosts[0], s.targets[1][0], s.targets[2][0]} {
+				s.probe(x, errSilent)
+			}
+		}, false, false},
+	} {
+		s := newScene(t, c.keys, c.failure)
+		c.change(s)
+		v := &Verdict{Fault: FaultLost, Kept: c.kept}
+		if got := s.confirmation().resetIsDue(0, v, faultStart{seen: s.now.Add(-time.Minute)}); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+// In each row, the host has not answered for a minute, and the server is down now.
+func TestTimeOfALostHostStartsAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		was              Verdict
+		panics, counting bool
+		retained         bool
+	}{
+		"nothing has protected it":            {},
+		"after panic mode":                    {panics: true, retained: true},
+		"after it was spared":                 {was: Verdict{Kept: true}, retained: true},
+		"after a takeover":                    {was: Verdict{Fault: FaultLost}, retained: true},
+		"its host has answered in this fault": {counting: true, retained: true},
+	} {
+		s := newScene(t, byDefault, errSilent)
+		s.first.history.unansweredSince = s.now.Add(-time.Minute)
+		before, out := s.with(c.was), s.with(Verdict{State: Down})
+		before.Panics = c.panics
+		if c.counting {
+			s.faultsSince = map[ipvs.DestKey]faultStart{s.key: {seen: s.now}}
+		}
+		s.engine.markRetained(s.service, before, out, s.now)
+		if got := out.Servers[s.key].Retained; got != c.retained {
+			t.Errorf("%s: retained is %t", name, got)
+		}
+	}
+}
+
+func TestFirstVerdictOfASilentServer(t *testing.T) {
+	for keys, want := range map[string]Verdict{
+		byDefault:     {State: Down, Provisional: true, Fault: FaultLost},
+		removesIfLost: {State: Down, Provisional: true, Fault: FaultLost},
+		removes:       {State: Down, Provisional: true},
+		"checks: http, health: {on_fail: weight_0}": {State: Down, Provisional: true},
+	} {
+		s := newScene(t, keys, errSilent)
+		out := s.with(Verdict{State: Down, Provisional: true})
+		s.engine.markRetained(s.service, nil, out, s.now)
+		if got := out.Servers[s.key]; got != want {
+			t.Errorf("%s: got %+v", keys, got)
+		}
+	}
+}
+
+// In each row, the probe has a timeout of 8 s, and begins 3 s before the reset is due.
+func TestTimeoutBeforeReset(t *testing.T) {
+	const whole = 8 * time.Second
+	for name, c := range map[string]struct {
+		change func(x *target)
+		want   time.Duration
+	}{
+		"the host is lost":          {func(*target) {}, 3 * time.Second},
+		"the reset is due":          {func(x *target) { x.began = x.began.Add(3 * time.Second) }, hostProbeInterval},
+		"it is long overdue":        {func(x *target) { x.began = x.began.Add(time.Minute) }, whole},
+		"the server is still up":    {func(x *target) { x.track.State = Up }, whole},
+		"the host answers":          {func(x *target) { x.history.unansweredSince = time.Time{} }, whole},
+		"the server is late":        {func(x *target) { x.late = true }, whole},
+		"another rule resets it":    {func(x *target) { x.delaysReset = false }, whole},
+		"a short probe got through": {func(x *target) { x.patient = true }, whole},
+		"it has no handshake":       {func(x *target) { x.Check.Kind = spec.CheckUDP }, whole},
+	} {
+		s := newScene(t, "checks: {type: http, timeout: 8s}", errSilent)
+		s.first.delaysReset, s.first.began = true, s.now.Add(resetGrace-3*time.Second)
+		c.change(s.first)
+		if got := s.first.timeoutBeforeReset(); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
 	}
 }

@@ -31,3 +31,23 @@ func TestShortFaultsOfPersistentServices(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) { playSteps(t, tc.options, threeAddresses, tc.steps) })
 	}
 }
+
+func TestTolerates(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(s *scene)
+		want   bool
+	}{
+		"a wrong response":           {unchanged, true},
+		"its host has a fence":       {func(s *scene) { s.first.fenced = true }, true},
+		"that fence drops the probe": {func(s *scene) { s.first.fenced = true; s.probe(s.first, errSilent) }, false},
+		"it has never been up":       {func(s *scene) { s.first.track.State = Unknown }, false},
+		"it has passed":              {func(s *scene) { s.probe(s.first, nil) }, false},
+	} {
+		s := newScene(t, byDefault, errWrong)
+		s.first.tolerant, s.first.track.State = true, Up
+		c.change(s)
+		if got := s.first.tolerates(); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

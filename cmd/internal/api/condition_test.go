@@ -2,19 +2,46 @@ package api
 
 import "testing"
 
-func TestConditionWithWeightZero(t *testing.T) {
+func TestConditionOf(t *testing.T) {
 	check, written := Reason{Source: "check"}, Reason{Source: "specification"}
+	code := func(code string) []Reason { return []Reason{{Code: code}} }
 	for _, tc := range []struct {
-		name    string
-		reasons []Reason
-		want    Condition
+		name   string
+		server Server
+		want   Condition
 	}{
-		{"its first check is pending", []Reason{check}, Waiting},
-		{"it would keep weight 0 after that check", []Reason{check, written}, Withdrawn},
-		{"no reason", nil, Withdrawn},
+		{"in service", Server{State: In}, Serving},
+		{"it only fails a check on trial", Server{State: In, Health: "down", Reasons: code(ReasonUnproven)}, Serving},
+		{"panic mode", Server{State: In, Health: "down"}, Kept},
+		{"clients cannot reach it", Server{State: In, Reasons: code(ReasonUnreachable)}, Kept},
+		{"it is down, and has weight 0", Server{State: Drained, Health: "down"}, Failed},
+		{"it is missing", Server{State: Out}, Failed},
+		{"the agent of a listed server has left", Server{State: Out, Listed: true, Reasons: code(ReasonLeft)}, Failed},
+		{"a member has left", Server{State: Out, Reasons: code(ReasonLeft)}, Withdrawn},
+		{"it is drained, and down", Server{State: Drained, Health: "down", Drain: new(Drain)}, Withdrawn},
+		{"a replica", Server{State: Out, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
+		{"a replica that is still in the kernel", Server{State: In, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
+		{"its check assigns weight 0", Server{State: Drained, Reasons: code(ReasonIdle)}, Idle},
+		{"its first check is pending", Server{State: Drained, Reasons: []Reason{check}}, Waiting},
+		{"it would keep weight 0 after that check", Server{State: Drained, Reasons: []Reason{check, written}}, Withdrawn},
+		{"no reason", Server{State: Drained}, Withdrawn},
 	} {
-		if got := ConditionOf(&Server{State: Drained, Reasons: tc.reasons}); got != tc.want {
-			t.Errorf("%s: got %s, want %s", tc.name, got, tc.want)
+		svc := Service{Servers: []Server{tc.server}}
+		svc.SetConditions()
+		got, wantState := svc.Servers[0], tc.server.State
+		if tc.want == Failed {
+			wantState = Out
+		}
+		if got.Condition != tc.want || got.State != wantState || svc.Count(tc.want) != 1 {
+			t.Errorf("%s: got %s and %s, want %s and %s", tc.name, got.Condition, got.State, tc.want, wantState)
+		}
+	}
+}
+
+func TestFaultyConditions(t *testing.T) {
+	for c, want := range map[Condition]bool{Serving: false, Kept: true, Failed: true, Withdrawn: false, Idle: false, Waiting: false} {
+		if c.Faulty() != want {
+			t.Errorf("%s: got %t", c, !want)
 		}
 	}
 }
