@@ -382,3 +382,44 @@ func TestOutageIsBridgedForTheQueueTimeout(t *testing.T) {
 		}
 	}
 }
+
+// Server 0 has failed the request, and 3 is a backup. Without a reason against it, the choice is 1.
+func TestServerForARetry(t *testing.T) {
+	fails := func(p *Pool, i int) { p.Fail(i, Unanswered, Attempt{Origin{1, 1, 1}, time.Second}, time.Second) }
+	for name, c := range map[string]struct {
+		change func(p *Pool)
+		want   int
+	}{
+		"all are healthy":         {func(*Pool) {}, 1},
+		"one has just failed":     {func(p *Pool) { fails(p, 1) }, 2},
+		"both have just failed":   {func(p *Pool) { fails(p, 1); fails(p, 2) }, 1},
+		"one has many errors":     {func(p *Pool) { p.servers[1].errorRate.Store(allErrors) }, 2},
+		"only the backup is left": {func(p *Pool) { p.SetUp(1, false); p.SetUp(2, false) }, 3},
+	} {
+		servers := pool(config.RoundRobin, 1, 1, 1, 1)
+		servers.Servers[3].Backup = true
+		p := New(servers, nil)
+		c.change(p)
+		if got := p.PickRetry(time.Second, 0, 0); got != c.want {
+			t.Errorf("%s: got server %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestBudgetForFailedRetries(t *testing.T) {
+	for requests, want := range map[int]int{0: 20, 100: 30, 10_000: 100} {
+		p, retries := New(pool(config.RoundRobin, 1, 1), nil), 0
+		for range requests {
+			p.CountRetriable()
+		}
+		for range 200 {
+			if i := p.PickRetry(0, 0, 0); i >= 0 {
+				p.Done(i, Ended, 0)
+				retries++
+			}
+		}
+		if retries != want {
+			t.Errorf("after %d requests, got %d retries, want %d", requests, retries, want)
+		}
+	}
+}
