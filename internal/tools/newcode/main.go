@@ -13,6 +13,8 @@ import (
 	"maps"
 	"os"
 	"slices"
+
+	"github.com/drover-lb/drover/internal/tools/newlines"
 )
 
 func main() {
@@ -35,7 +37,7 @@ func main() {
 
 // findNew returns the violations of a rule that have a line which is new since a commit, each after its position.
 func findNew(check rule, commit string) (found []string, err error) {
-	changed, err := newLines(commit)
+	changed, err := newlines.Since(commit)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +49,7 @@ func findNew(check rule, commit string) (found []string, err error) {
 		}
 		check(file, func(node ast.Node, message string) {
 			from, to := files.Position(node.Pos()), files.Position(node.End())
-			if slices.ContainsFunc(changed[name], func(r lineRange) bool { return r.first <= to.Line && from.Line < r.end }) {
+			if changed.Overlap(name, from.Line, to.Line) {
 				found = append(found, fmt.Sprintf("%s: %s", from, message))
 			}
 		})

@@ -6,24 +6,26 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
+func git(t *testing.T, args ...string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "git", args...).CombinedOutput(); err != nil {
+		t.Fatalf("git %s: %v\n%s", args, err, out)
+	}
+}
+
 // commitAll makes the current directory a repository with one commit.
 func commitAll(t *testing.T) {
 	t.Helper()
-	for _, args := range [][]string{
-		{"init", "-q"},
-		{"add", "."},
-		{"-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "base"},
-	} {
-		if _, err := git(args...); err != nil {
-			t.Fatal(err)
-		}
-	}
+	git(t, "init", "-q")
+	git(t, "add", ".")
+	git(t, "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "base")
 }
 
 func TestOnlyNewAssignmentsAreReported(t *testing.T) {
@@ -55,9 +57,7 @@ func TestUnusualClone(t *testing.T) {
 	const old = "var x = a && b || c\n"
 	filetest.Write(t, "größe.go", "package p\n"+old)
 	commitAll(t)
-	if _, err := git("config", "diff.interHunkContext", "10"); err != nil {
-		t.Fatal(err)
-	}
+	git(t, "config", "diff.interHunkContext", "10")
 	t.Setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "true")
 	filetest.Write(t, "größe.go", "package p\nvar w int\n"+old+"var y = a || b && c\n")
 	found, err := findNew(checkConditions, "HEAD")

@@ -1,4 +1,5 @@
-package main
+// Package newlines finds the lines of Go files that are new since a commit.
+package newlines
 
 import (
 	"fmt"
@@ -6,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -13,16 +15,24 @@ import (
 // lineRange is a half-open range of line numbers.
 type lineRange struct{ first, end int }
 
+// Files has the added and changed lines, by the name of the file.
+type Files map[string][]lineRange
+
+// Overlap reports whether any of the lines from first to last of a file is new.
+func (f Files) Overlap(name string, first, last int) bool {
+	return slices.ContainsFunc(f[name], func(r lineRange) bool { return r.first <= last && first < r.end })
+}
+
 var hunkHeader = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
 
-// newLines returns the added and changed lines of each Go file.
-func newLines(commit string) (map[string][]lineRange, error) {
+// Since compares the work tree in the current directory, including untracked files, with a commit.
+func Since(commit string) (Files, error) {
 	diff, err := git("diff", "--no-color", "--no-ext-diff", "--no-prefix", "--find-renames", "--unified=0", "--inter-hunk-context=0",
 		commit, "--", "*.go")
 	if err != nil {
 		return nil, fmt.Errorf("cannot compare with commit %s; in a shallow clone, run git fetch --unshallow: %w", commit, err)
 	}
-	changed, file := map[string][]lineRange{}, ""
+	changed, file := Files{}, ""
 	for line := range strings.Lines(diff) {
 		if name, ok := strings.CutPrefix(line, "+++ "); ok {
 			file = strings.TrimSpace(name)
