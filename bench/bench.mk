@@ -49,7 +49,8 @@ bench-connections: newest
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
 	  -exec '$(CURDIR)/cmd/internal/faulttest/bench.sh $(BUILD) "$(SYSTEMS)" "$(SIZES)"' -events $(EVENTS) -lease $(LEASE) $(ARGS)
 
-# ROWS selects events by a regular expression for NAME@SITE, and SEED repeats a run. ARGS='-rounds 1 -pairs 5' shortens it.
+# ROWS selects events by a regular expression for NAME@SITE, and SEED repeats a run. ARGS='-rounds 1 -pairs 5' shortens it, and
+# ARGS='-length 20s' shows which outages last until the repair.
 bench-availability: event-tools
 	$(call need,keepalived=keepalived)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \

@@ -17,6 +17,7 @@ import (
 var (
 	rows   = flag.String("rows", "", "a regular expression that selects events as NAME@SITE, or random-pairs")
 	pairs  = flag.Int("pairs", 20, "the number of random pairs of events")
+	length = flag.Duration("length", 0, "how long the faults of TestAvailability last; 0: the time in the table of events")
 	kernel = flag.String("kernel", "", "run only the events for the kernel of the host or of a lab, which must be the current one")
 )
 
@@ -65,7 +66,8 @@ func randomPairs(rng *rand.Rand) (out []event) {
 	return out
 }
 
-// measureRow prints the medians of some events, and how to judge them.
+// measureRow prints the result of some events, and how to judge it. Counts are medians. Times are means, because they depend on the phase
+// of a timer.
 func measureRow(t *testing.T, row event, number uint64, events []event) {
 	rng := rand.New(rand.NewPCG(*firstSeed, 1+number))
 	var columns [7][]float64
@@ -89,9 +91,16 @@ func measureRow(t *testing.T, row event, number uint64, events []event) {
 		fmt.Printf("anycast|%s|%d|%s|%s|%.0f|%.0f|%.0f|%t\n", *system, number, row.name, row.site, median(columns[5]), median(columns[3]),
 			median(columns[6]), row.allowed == byDesign)
 	default:
-		fmt.Printf("row|%s|%d|%s|%s|%.1f|%.0f|%.0f|%.0f|%.1f|%g|%t\n", *system, number, row.name, row.site, median(columns[0]),
-			median(columns[1]), median(columns[2]), median(columns[3]), median(columns[4]), cmp.Or(row.allowed, time.Second).Seconds(), row.routine)
+		fmt.Printf("row|%s|%d|%s|%s|%.1f|%.0f|%.0f|%.0f|%.1f|%g|%t\n", *system, number, row.name, row.site, mean(columns[0]),
+			median(columns[1]), median(columns[2]), median(columns[3]), mean(columns[4]), cmp.Or(row.allowed, time.Second).Seconds(), row.routine)
 	}
+}
+
+func mean(values []float64) (m float64) {
+	for _, v := range values {
+		m += v / float64(len(values))
+	}
+	return m
 }
 
 func measureEvent(t *testing.T, e event, seed uint64) impact {

@@ -60,6 +60,8 @@ func (e event) length() time.Duration {
 	switch {
 	case e.brief:
 		return 0
+	case *length > 0:
+		return *length
 	case isAnycast(e.site): // most of these faults only affect a share of the clients
 		return 2 * faultLength
 	}
