@@ -59,7 +59,7 @@ scenario:
       - share: {probe: client/web, since: calm, server: web3, min: 28%, max: 39%}
       - answers: {probe: router/arp, by: [director], since: calm}
 
-  # A real server fails. The director notices, and the other two serve all requests.
+  # A real server fails. The director gives it weight 0, and the other two serve all requests.
   - name: dead
     cut: web2
   - within: 20s
@@ -69,6 +69,7 @@ scenario:
           equals: |
             -A -t 10.0.0.100:80 -s rr
             -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 1
+            -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 0
             -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - run: {host: director, command: [drover, explain, web2], output: 'down'}
   - name: without
