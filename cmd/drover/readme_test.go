@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,5 +77,28 @@ func TestPagesHaveNoBrokenLinks(t *testing.T) {
 	}
 	if links == 0 {
 		t.Error("no page has a link")
+	}
+}
+
+// The README's import works for a usual keepalived.conf, and both its result and the README's own specification are valid.
+func TestSpecificationsOfTheReadme(t *testing.T) {
+	page, err := pages.Read("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(page.Commands, func(c string) bool { return strings.Contains(c, "drover import ") })
+	if i < 0 {
+		t.Fatalf("the README has no import, but %q", page.Commands)
+	}
+	command, name, _ := strings.Cut(page.Commands[i], " > ")
+	command = strings.Replace(command, "/etc/keepalived/", "../../examples/from-keepalived/", 1)
+	status, imported, errs := drover(t.Context(), "", strings.Fields(command)[1:]...)
+	if status != 0 || len(page.Named(name)) != 1 {
+		t.Fatalf("%s: exit status %d, %s; the README has %d files %q", command, status, errs, len(page.Named(name)), name)
+	}
+	for _, text := range []string{imported, page.Named(name)[0]} {
+		if status, out, errs := drover(t.Context(), "", "validate", filetest.Temp(t, name, text)); status != 0 || !strings.Contains(text, "port: 80") {
+			t.Errorf("exit status %d, %s%s for:\n%s", status, out, errs, text)
+		}
 	}
 }
