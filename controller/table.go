@@ -44,6 +44,7 @@ type Table interface {
 	Apply(ctx context.Context, commands []ipvs.Command) []error
 	// Writes counts the commands that were sent to the kernel.
 	Writes() uint64
+	// LoadScheduler loads the module of a scheduler. If ctx has ended, it only succeeds if the module is already loaded.
 	LoadScheduler(ctx context.Context, name string) error
 	LoadPE(ctx context.Context, name string) error
 }

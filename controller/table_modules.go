@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,6 +15,11 @@ import (
 // MissingSchedulers returns the services whose scheduler the kernel lacks, with its name. The caller must not modify the result.
 func (c *Controller) MissingSchedulers() map[ipvs.Key]string {
 	return c.table.snapshot().missingSchedulers
+}
+
+// UsesScheduler reports whether a service in the kernel had a scheduler at the last pass, which proves that its module is available.
+func (c *Controller) UsesScheduler(name string) bool {
+	return slices.ContainsFunc(c.table.snapshot().have.Services, func(s plan.Service) bool { return s.Scheduler == name })
 }
 
 // SchedulersChanged receives a value when the result of [Controller.MissingSchedulers] has changed.
@@ -60,16 +66,17 @@ func (t *table) rejectedServices() (rejected map[ipvs.Key]error, schedulers map[
 	return rejected, schedulers
 }
 
-// retrySchedulers ends the backoff of the rejected changes once a missing scheduler is available.
+// retrySchedulers ends the backoff of the rejected changes once a missing scheduler is loaded. It runs at each tick, so it does not wait
+// for modprobe: the kernel runs that whenever a change is repeated.
 func (t *table) retrySchedulers(ctx context.Context) {
 	names := make(map[string]bool)
 	for _, name := range t.snapshot().missingSchedulers {
 		names[name] = true
 	}
-	ctx, cancel := context.WithTimeout(ctx, moduleTimeout)
-	defer cancel()
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
 	for name := range names {
-		if !t.unloaded[name] || t.kernel.LoadScheduler(ctx, name) != nil {
+		if !t.unloaded[name] || t.kernel.LoadScheduler(ended, name) != nil {
 			continue
 		}
 		delete(t.unloaded, name)

@@ -82,7 +82,7 @@ func (e *ErrModule) Error() string {
 func (e *ErrModule) Unwrap() error { return e.Err }
 
 // LoadScheduler loads the module of a scheduler (ip_vs_NAME) unless it is loaded. Otherwise the kernel loads the module itself when a
-// service is added, but keeps the whole table locked meanwhile.
+// service is added, but keeps the whole table locked meanwhile. If ctx has ended, LoadScheduler only checks whether the module is loaded.
 //
 // The error is an [*ErrModule]. modprobe may be missing on systems with a built-in scheduler, so callers that do not depend on this check
 // may ignore the error and let the kernel decide.

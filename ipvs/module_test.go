@@ -1,6 +1,27 @@
 package ipvs
 
-import "testing"
+import (
+	"context"
+	"os"
+	"testing"
+)
+
+func TestEndedContextRunsNoModprobe(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	if err := os.WriteFile(dir+"/modprobe", []byte("#!/bin/sh\n: >$0.ran\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, ctx := range []context.Context{ended, t.Context()} {
+		err := LoadScheduler(ctx, "nosuch")
+		_, absent := os.Stat(dir + "/modprobe.ran")
+		if runs := ctx.Err() == nil; (err == nil) != runs || (absent == nil) != runs {
+			t.Errorf("with a context whose error is %v: got %v, and from its trace %v", ctx.Err(), err, absent)
+		}
+	}
+}
 
 func TestExtraModules(t *testing.T) {
 	for osRelease, want := range map[string]string{

@@ -37,6 +37,7 @@ type Kernel struct {
 	wake     chan struct{}
 	writes   uint64
 	lists    int
+	probes   int
 	journal  []string
 
 	listErr  error
@@ -402,10 +403,21 @@ func (k *Kernel) Writes() uint64 {
 }
 
 // LoadScheduler implements controller.Table.
-func (k *Kernel) LoadScheduler(_ context.Context, name string) error {
+func (k *Kernel) LoadScheduler(ctx context.Context, name string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.load("scheduler", name, "ip_vs_"+name, k.Schedulers)
+	err := k.load("scheduler", name, "ip_vs_"+name, k.Schedulers)
+	if err != nil && ctx.Err() == nil {
+		k.probes++
+	}
+	return err
+}
+
+// Modprobes returns how often LoadScheduler would have run modprobe.
+func (k *Kernel) Modprobes() int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.probes
 }
 
 // SetSchedulers replaces Schedulers while the kernel is in use.
