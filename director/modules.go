@@ -2,6 +2,7 @@ package director
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -10,6 +11,14 @@ import (
 func (d *Director) NeedsIPVS() bool {
 	f, unfit := d.store.InForce()
 	return f.NoIPVS != nil && (unfit != "" || len(d.missingModules()) > 0)
+}
+
+// hasModule reports whether the kernel is known to have IPVS, or the module of a scheduler.
+func (d *Director) hasModule(module string) bool {
+	if scheduler, ok := strings.CutPrefix(module, ipvs.Module+"_"); ok {
+		return d.Controller.UsesScheduler(scheduler)
+	}
+	return d.store.Written().NoIPVS == nil
 }
 
 // missingModules returns the value of [gossip.Trackers].Modules.

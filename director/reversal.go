@@ -34,7 +34,7 @@ func reverser(all []standing, to string, byName bool) (name, why string) {
 	for _, s := range all[:max(next, 0)] {
 		switch {
 		case s.penalty < all[next].penalty:
-			return s.name, "the optional trackers or the health checks give it priority"
+			return s.name, "it ranks higher by its optional trackers, health checks or kernel modules"
 		case s.preempts && s.priority > all[next].priority:
 			return s.name, "it has preempt and a higher priority"
 		case s.preempts && byName:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,6 +68,9 @@ func TestLoadedSchedulerEndsTheBackoff(t *testing.T) {
 		if ok, rejection := c.Programmed(key); ok || rejection == nil {
 			w.t.Errorf("without the scheduler, Programmed returns %t, %v", ok, rejection)
 		}
+		if n := w.host("d3").kernel.Modprobes(); n != 1 {
+			w.t.Errorf("modprobe has run %d times, want once", n)
+		}
 		w.host("d3").kernel.SetSchedulers("none", "wrr")
 		w.until(2*spec.DefaultReconcileInterval, "d3 serves", func() bool {
 			holders, _ := w.holdersOf(sourceVIP)
@@ -84,4 +88,21 @@ func TestNothingMovesIfAllLackIPVS(t *testing.T) {
 			w.host(name).noIPVS = errors.New("no module")
 		}
 	}, func(w *world) { w.keepsHolder("d1", 20*time.Second) })
+}
+
+func TestStandbyMustTryTheSchedulerBeforeItTakesOver(t *testing.T) {
+	simulateModules(t, func(w *world) {
+		for _, name := range threeDirectors {
+			w.host(name).kernel.SetSchedulers("none", "wrr")
+		}
+	}, func(w *world) {
+		w.keepsHolder("d1", 5*time.Second)
+		resume := sync.OnceFunc(w.host("d2").kernel.Block())
+		defer resume()
+		w.must(w.write("d1", strings.Replace(sourceText("web"), "port: 80", "port: 80, scheduler: mh", 1)))
+		w.until(recovery, "d2 learns what d1 lacks", func() bool { return len(w.director("d2").MissingModules()["d1"]) > 0 })
+		w.keepsHolder("d1", 3*claimDelay)
+		resume()
+		w.keepsHolder("d1", 20*time.Second)
+	})
 }

@@ -53,6 +53,7 @@ type preferenceOptions struct {
 	roles       *Roles
 	store       *store.Store
 	candidates  func(group, except string) []candidate
+	hasModule   func(module string) bool
 }
 
 // preference applies the optional trackers, blindness and missing kernel modules to one group.
@@ -81,7 +82,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	members, stopMembers := d.Node.WatchMembers()
 	defer stopMembers()
 	o := preferenceOptions{name: d.Settings.Name, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
-		eligibility: d.Eligibility, roles: d.Roles, store: d.store, candidates: d.candidates}
+		eligibility: d.Eligibility, roles: d.Roles, store: d.store, candidates: d.candidates, hasModule: d.hasModule}
 	groups := make([]preference, len(d.Settings.Groups))
 	for i, g := range d.Settings.Groups {
 		groups[i] = preference{preferenceOptions: o, group: g}
@@ -155,32 +156,25 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 		p.eligibility.configured.RerunOptional(p.group)
 	}
 	// The blindness of the holder only counts if the probes of this director have proven it.
-	if theirs := trackers[holder.name]; p.undecided || !slices.Contains(theirs.Blind[p.group], p.name) {
+	theirs := trackers[holder.name]
+	if p.undecided || !slices.Contains(theirs.Blind[p.group], p.name) {
 		holder.penalty -= theirs.BlindPenalty(p.group)
 	}
 	holder.penalty -= own.BlindPenalty(p.group) + own.ModulePenalty(p.group)
-	forModules := trackers[holder.name].ModulePenalty(p.group) > own.ModulePenalty(p.group)
-	if p.due(holder.name, forModules) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
-		p.request(ctx, holder.name, trackers[holder.name])
+	// The holder may only seem to lack more modules because it is the first to apply a new service.
+	unproven := theirs.ModulePenalty(p.group) > own.ModulePenalty(p.group) && !slices.ContainsFunc(theirs.Modules[p.group], p.hasModule)
+	if !unproven && p.due(holder.name) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
+		p.request(ctx, holder.name, theirs)
 	}
 	return true
 }
 
-// due reports whether all delays before a request have passed. forModules means that the holder lacks more kernel modules than this
-// director, which may only be because it is the first to apply a new service.
-func (p *preference) due(holder string, forModules bool) bool {
-	var delay time.Duration
-	if forModules {
-		if p.store.Written().NoIPVS != nil {
-			return false
-		}
-		delay = claimDelay
-	}
-	if next := p.candidates(p.group, holder); len(next) > 0 && next[0].name != p.name {
-		delay += claimDelay
-	}
+// due reports whether all delays before a request have passed.
+func (p *preference) due(holder string) bool {
+	next := p.candidates(p.group, holder)
+	first := len(next) == 0 || next[0].name == p.name
 	_, since, _ := p.roles.Of(p.group)
-	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && time.Since(p.since) >= delay
+	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && (first || time.Since(p.since) >= claimDelay)
 }
 
 // mayRequest reports whether a handover from holder would succeed, and improve anything.

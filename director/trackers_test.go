@@ -133,12 +133,12 @@ func TestRequestsFollowTheRanking(t *testing.T) {
 			if err := gossip.DirectorRecord.Publish(d.Node, own); err != nil {
 				t.Fatal(err)
 			}
-			if got := p.due("d3", false); got != (silent == nil) {
+			if got := p.due("d3"); got != (silent == nil) {
 				t.Errorf("without sync datagrams from %v: due is %t", silent, got)
 			}
 		}
 		time.Sleep(claimDelay)
-		if !p.due("d3", false) {
+		if !p.due("d3") {
 			t.Error("the second choice never requests the group")
 		}
 	})
