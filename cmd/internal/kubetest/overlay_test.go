@@ -20,6 +20,14 @@ func TestChartOnAnOverlay(t *testing.T) {
 				c.awaitMetric(node, line)
 			}
 		}
+		newPodsBecomeReady := func() {
+			for _, node := range c.names() {
+				c.killDaemon(node + "-controller") // it stays ready once it has been
+			}
+			for _, node := range c.names() {
+				c.await("the readiness of "+node, "^ok", func() string { return podGet(c.nodeAddress(node), "/pod/readyz") })
+			}
+		}
 		c.step("without Services, a kernel without IPVS raises no alert", func() {
 			c.awaitVoters("k1 k2 k3")
 			allPods("redundant 1")
@@ -34,14 +42,13 @@ func TestChartOnAnOverlay(t *testing.T) {
 			c.exposePods("cluster", cluster, "Cluster", 3)
 			allPods("serving 0")
 			c.awaitEvent("drover", "lacks the kernel module ip_vs:")
+			newPodsBecomeReady()
 		})
 		c.step("and so does a missing scheduler", func() {
 			c.guest("modprobe ip_vs")
 			c.awaitEvent("local", "cannot program 10.0.0.130.*ip_vs_wrr")
 			allPods("serving 0")
-			for _, node := range c.names() {
-				c.await("the readiness of "+node, "ok", func() string { return podGet(c.nodeAddress(node), "/pod/readyz") })
-			}
+			newPodsBecomeReady()
 			if events := c.request("GET", "/api/v1/events", ""); strings.Contains(events, "EnsuredLoadBalancer") {
 				c.Fatalf("a Service is reported as served: %s", events)
 			}
@@ -74,6 +81,7 @@ func TestChartOnAnOverlay(t *testing.T) {
 			allPods("serving 0")
 			c.awaitEvent("drover", "must not be excluded")
 			c.await("the advice", "to fix it: use the program that writes source k8s\n", status)
+			newPodsBecomeReady()
 		})
 	})
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,12 +136,13 @@ func newPodHandler(state func() reconcile.State, monitor *pod.Monitor) http.Hand
 		_ = json.NewEncoder(w).Encode(monitor.Summary()) // the client has left
 	})
 	handleProbe(mux, "/pod/readyz", func(ctx context.Context) error {
-		return monitor.Ready(ctx, func(ctx context.Context) error {
+		director := func(ctx context.Context) error { return probeDirector(ctx, socket) }
+		return monitor.Ready(ctx, director, func() error {
 			s := state()
 			if errors.Is(s.Err, reconcile.ErrSettingsPending) { // a director that is down delays them
 				s.Err = nil
 			}
-			return cmp.Or(probeDirector(ctx, socket), readiness(s))
+			return readiness(s)
 		})
 	})
 	return mux

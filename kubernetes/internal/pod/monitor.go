@@ -172,11 +172,11 @@ func askPeer(ctx context.Context, node netip.Addr, port uint16) (s Summary, err 
 	return s, err
 }
 
-// Ready returns why the next pod must not be replaced yet. check returns the first problem of the director or the controller.
+// Ready returns why the next pod must not be replaced yet. director and controller return their problems.
 //
 // A pod stays ready once it has been. A rolling update deletes all pods that are not ready at once, so a brief loss of the majority or of
 // the API server would otherwise restart all directors together.
-func (m *Monitor) Ready(ctx context.Context, check func(context.Context) error) (err error) {
+func (m *Monitor) Ready(ctx context.Context, director func(context.Context) error, controller func() error) (err error) {
 	switch st := readStatus(); {
 	case m.wasReady.Load():
 	case exists(crashedPath): // even if a spare has replaced it, or a faulty image would reach all nodes
@@ -185,13 +185,20 @@ func (m *Monitor) Ready(ctx context.Context, check func(context.Context) error) 
 		err = errors.New("no node runs a director yet: see the events of the DaemonSet")
 	case st.Joining && time.Since(m.started) < joinTimeout:
 		err = errors.New("the director is joining the others")
-	case st.Director && m.Summary().Outage != "": // the director cannot hold the addresses, which a new pod would not change
-		err = m.director.state(ctx).joined(st.Voters)
 	case st.Director:
-		err = cmp.Or(m.director.state(ctx).joined(st.Voters), check(ctx))
+		err = m.director.state(ctx).ready(st.Voters, m.Summary().Outage, director(ctx), controller())
 	}
 	m.wasReady.CompareAndSwap(false, err == nil)
 	return err
+}
+
+// ready returns why a pod with a director is not ready. During an outage, the probe of the active director fails because it cannot hold the
+// addresses, which a new pod would not change.
+func (c *clusterState) ready(voters []string, outage string, director, controller error) error {
+	if c.active() && outage != "" {
+		director = nil
+	}
+	return cmp.Or(c.joined(voters), director, controller)
 }
 
 // joined returns an error unless some nodes are the voters in force, and this director has the connections of the active one.

@@ -1,6 +1,7 @@
 package pod
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -81,6 +82,26 @@ func TestOtherPodsReportTheOutageOfTheActiveOne(t *testing.T) {
 		st := &status{Known: true, Director: c == standby, Voters: []string{"a"}, Nodes: map[string]Node{"a": {Address: holder.Addr()}}}
 		if s, reports := m.summarize(t.Context(), st, c, ""); s.Serving || reports {
 			t.Errorf("%s: got %+v, and records an event: %t", name, s, reports)
+		}
+	}
+}
+
+func TestOutageOnlyExcusesTheProbeOfTheActiveDirector(t *testing.T) {
+	failure := errors.New("failure")
+	for name, row := range map[string]struct {
+		role, outage         string
+		director, controller error
+		ready                bool
+	}{
+		"the active director in an outage": {role: "active", outage: "no IPVS", director: failure, ready: true},
+		"without an outage":                {role: "active", director: failure},
+		"its controller fails":             {role: "active", outage: "no IPVS", controller: failure},
+		"a standby in an outage":           {role: "standby", outage: "no IPVS", ready: true},
+		"it could not take over":           {role: "standby", outage: "no IPVS", director: failure},
+	} {
+		c := &clusterState{Groups: [1]groupState{{Role: row.role, Active: "a", Voters: []string{"a"}}}}
+		if err := c.ready([]string{"a"}, row.outage, row.director, row.controller); (err == nil) != row.ready {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

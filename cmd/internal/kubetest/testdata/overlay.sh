@@ -57,7 +57,11 @@ start_containers() {
 	mount -t proc proc "$root/proc" && mount -t sysfs sys "$root/sys"
 	export NODE_NAME=k$n NODE_IPS=10.0.0.1$n KUBERNETES_SERVICE_HOST=10.0.0.1 KUBERNETES_SERVICE_PORT=6443
 	for container in director controller; do
-		while :; do chroot "$root" /usr/sbin/drover-kubernetes --container $container || sleep 1; done &>>"$dir/k$n-$container.log" &
+		while :; do
+			chroot "$root" /usr/sbin/drover-kubernetes --container $container &
+			echo $! >"/run/k$n-$container.pid"
+			wait $! || sleep 1
+		done &>>"$dir/k$n-$container.log" &
 	done
 }
 
