@@ -28,7 +28,7 @@ func (e Event) Confirms() bool {
 }
 
 const nodeRequirements = "a node needs an %s InternalIP or ExternalIP in a subnet of the directors, must match node_selector, and must " +
-	"not be excluded from load balancers"
+	"not be excluded from load balancers by the label node.kubernetes.io/exclude-from-external-load-balancers"
 
 // Outage is why no node is known to serve a service of the source.
 type Outage struct {

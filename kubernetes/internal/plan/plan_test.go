@@ -343,7 +343,7 @@ func TestTotalOutage(t *testing.T) {
 		"one is rejected": {func(in *Input) { in.Outages = map[string]Outage{a: {Rejected: true}} }, ""},
 		"all are":         {func(in *Input) { in.Outages = map[string]Outage{a: {Rejected: true}, b: {Rejected: true}} }, "cannot program"},
 		"all are skipped": {func(in *Input) { in.Skipped = map[string]string{a: "no IPVS", b: "no IPVS"} }, "no IPVS"},
-		"no nodes":        {exclude, "not be excluded"},
+		"no nodes":        {exclude, "node.kubernetes.io/exclude-from-external-load-balancers"},
 		"nor Services":    {func(in *Input) { exclude(in); in.Services = nil }, ""},
 	} {
 		in := site()
