@@ -7,10 +7,8 @@ each() { local n; for n in $HOSTS; do printf "n$n$1 "; done; } # each =4 prints 
 RANGE=10.0.0.128/27; ((IPV6)) && RANGE+=,fd00::100/120
 VALUES=(-n drover --set "addresses={$RANGE}" --set lease=4s)
 install() { helm install drover "$@" --create-namespace "${VALUES[@]}" | grep STATUS; }
-upgrade() {
-	helm upgrade drover "$RIG/../chart" -n drover --reuse-values "$@" >/dev/null &&
-		kubectl -n drover rollout status daemonset/drover --timeout "$((3 * PATIENCE))s" | tail -1
-}
+rollout() { helm "$@" -n drover >/dev/null && kubectl -n drover rollout status daemonset/drover --timeout "$((3 * PATIENCE))s" | tail -1; }
+upgrade() { rollout upgrade drover "$RIG/../chart" --reuse-values "$@"; }
 moved() { local now; now=$(active "$LOCAL"); [ -n "$now" ] && [ "$now" != "$1" ] && echo "from $1 to $now"; }
 served() { check "$1" "^$(each =4)$" count "$LOCAL" $((4 * NODES)); }
 healthy() { check "$1" '; healthy' eval 'drover status | head -1'; }
@@ -39,6 +37,14 @@ check "... with both policies" '^(n[1-3]=[0-9]+ )+$' count "$CLUSTER" 12
 ((NODES == 1)) || begin "$CLUSTER"
 once "helm upgrade to this release" successfully upgrade --set "image=$IMAGE_NAME"
 ((NODES == 1)) || result "... and no connection breaks (Cluster)" "$WHOLE"
+if ((NODES == 3)); then # TestChartOfFormerRelease and its variants roll back the other sizes, without kubelets
+	begin "$CLUSTER"
+	once "helm rollback" successfully rollout rollback drover 1
+	once "... runs the previous image" '^0 $' eval 'kubectl -n drover get pods -o jsonpath={..image} | grep -cF "$IMAGE_NAME"'
+	served "... which serves"
+	once "helm upgrade again" successfully upgrade --set "image=$IMAGE_NAME"
+	result "... and no connection breaks in either" "$WHOLE"
+fi
 check "... and idle connections outlast the keepalive" '3h|10800' drover timeouts
 served "Local: all nodes serve, also that of the active director"
 check "Cluster" '^(n[1-3]=[0-9]+ )+$' count "$CLUSTER" 12
