@@ -381,6 +381,21 @@ func TestConfirms(t *testing.T) {
 	}
 }
 
+// The witness has replied for a minute. The times are the ages of the last probes.
+func TestSilenceNeedsLateProbesOfBothServers(t *testing.T) {
+	for _, c := range []struct {
+		own, witness time.Duration
+		want         bool
+	}{{0, 0, true}, {time.Minute, 0, false}, {0, time.Minute, false}} {
+		s := newScene(t, removes, errSilent)
+		x, began := s.confirmation(), s.now.Add(-time.Minute)
+		s.first.history.probed, x.witness.history.probed = s.now.Add(-c.own), s.now.Add(-c.witness)
+		if got := x.confirms(0, &suspicion{began: began, since: began, witnessed: true}); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
 func TestSuccessResetsTheFaults(t *testing.T) {
 	s := newScene(t, byDefault, errWrong)
 	s.probe(s.first, nil)

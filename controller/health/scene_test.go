@@ -26,7 +26,7 @@ var (
 	errLate    = &StalledError{"connected, but no answer", errSilent}
 )
 
-// scene is a service at one moment, for the rules that the steps of [TestProvisionalFailures] cannot tell apart. Its first real server has
+// scene is a service at one moment, for the rules that the steps of [TestProvisionalFailures] cannot distinguish. Its first real server has
 // just failed three probes, and the other two have passed.
 type scene struct {
 	*service

@@ -151,7 +151,7 @@ func TestWhetherAFailedRequestIsRepeated(t *testing.T) {
 	t.Parallel()
 	brokenOff, unprocessed, invalid := failure{cause: causeBrokenOff}, failure{cause: causeUnprocessed}, failure{cause: causeInvalid}
 	allowed := func(x *stagedTrip) { x.allowRetry(new(message.Request)) }
-	other, _ := oneLoop(t, "", localPool("b", "1", ""), "{pool: b}")
+	other, _ := oneLoop(t, "", localPool("b", "2", ""), "{pool: b}")
 	const repeated, elsewhere, outlasted = causes, causes + 1, causes + 2 // instead of the cause that the client gets
 	for name, c := range map[string]struct {
 		keys   string
@@ -175,7 +175,7 @@ func TestWhetherAFailedRequestIsRepeated(t *testing.T) {
 		"an unsafe request":        {", retry_on: 502", brokenOff, func(x *stagedTrip) { x.safe = false; allowed(x) }, causeBrokenOff},
 		"a private connection":     {", retry_on: 502", brokenOff, func(x *stagedTrip) { x.private = true; allowed(x) }, causeBrokenOff},
 		"a mirrored request":       {", retry_on: 502", brokenOff, func(x *stagedTrip) { x.optional = true; allowed(x) }, causeBrokenOff},
-		"nobody waits for it":      {", retry_on: 502", brokenOff, func(x *stagedTrip) { allowed(x); x.left = true }, causeBrokenOff},
+		"its client has cancelled": {", retry_on: 502", brokenOff, func(x *stagedTrip) { allowed(x); x.left = true }, causeBrokenOff},
 		"the pool is removed":      {", retry_on: 502", brokenOff, func(x *stagedTrip) { allowed(x); x.client.w.site = other.current() }, causeBrokenOff},
 		"the retry has responded":  {"", invalid, func(x *stagedTrip) { x.retry, x.answered = retried, true }, causeInvalid},
 	} {
