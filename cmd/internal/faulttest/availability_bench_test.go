@@ -66,7 +66,7 @@ func randomPairs(rng *rand.Rand) (out []event) {
 	return out
 }
 
-// measureRow prints the result of some events, and how to judge it. Counts are medians. Times are means, because they depend on the phase
+// measureRow prints the result of some events, and its limits. Counts are medians. Times are means, because they depend on the phase
 // of a timer.
 func measureRow(t *testing.T, row event, number uint64, events []event) {
 	rng := rand.New(rand.NewPCG(*firstSeed, 1+number))

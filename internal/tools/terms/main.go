@@ -34,7 +34,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.since, "since", "", "only the terms that are new since this `commit`; without arguments, those of all packages")
+	flag.StringVar(&o.since, "since", "", "only the terms that are new since this `commit`; without arguments, in all packages")
 	flag.IntVar(&o.sample, "sample", 0, "only a random sample of this `number` of terms")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the sample")
 	flag.StringVar(&o.survivors, "survivors", "internal/tools/terms/survivors.txt", "the `file` that lists the terms which change nothing")
