@@ -97,7 +97,8 @@ func TestSpecificationsOfTheReadme(t *testing.T) {
 		t.Fatalf("%s: exit status %d, %s; the README has %d files %q", command, status, errs, len(page.Named(name)), name)
 	}
 	for _, text := range []string{imported, page.Named(name)[0]} {
-		if status, out, errs := drover(t.Context(), "", "validate", filetest.Temp(t, name, text)); status != 0 || !strings.Contains(text, "port: 80") {
+		status, out, errs := drover(t.Context(), "", "validate", filetest.Temp(t, name, text))
+		if status != 0 || !strings.Contains(text, "port: 80") {
 			t.Errorf("exit status %d, %s%s for:\n%s", status, out, errs, text)
 		}
 	}

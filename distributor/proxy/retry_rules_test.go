@@ -92,13 +92,14 @@ func TestWhatFollowsAFailedAttempt(t *testing.T) {
 		change func(x *stagedTrip)
 		want   string
 	}{
-		"refused":               {refused, asStaged, "retry blamed unreachable avoided excluded"},
-		"reported already":      {excused, asStaged, "retry unreachable avoided excluded"},
-		"on the last try":       {refused, lastTry, "blamed unreachable waits"},
-		"not repeatable":        {refused, func(x *stagedTrip) { x.repeatable = false }, "blamed unreachable fails"},
-		"on trial":              {refused, onTrial, "retry blamed unreachable trial"},
-		"on trial, but silent":  {timedOut, onTrial, "retry blamed unreachable avoided excluded"},
-		"after too many trials": {refused, func(x *stagedTrip) { x.onTrial, x.trials = true, maxTrials }, "retry blamed unreachable avoided excluded"},
+		"refused":              {refused, asStaged, "retry blamed unreachable avoided excluded"},
+		"reported already":     {excused, asStaged, "retry unreachable avoided excluded"},
+		"on the last try":      {refused, lastTry, "blamed unreachable waits"},
+		"not repeatable":       {refused, func(x *stagedTrip) { x.repeatable = false }, "blamed unreachable fails"},
+		"on trial":             {refused, onTrial, "retry blamed unreachable trial"},
+		"on trial, but silent": {timedOut, onTrial, "retry blamed unreachable avoided excluded"},
+		"after too many trials": {refused, func(x *stagedTrip) { x.onTrial, x.trials = true, maxTrials },
+			"retry blamed unreachable avoided excluded"},
 		"no files":              {noFiles, asStaged, "retry"},
 		"no files, at last":     {noFiles, lastTry, "fails"},
 		"an idle one is closed": {failure{cause: causeBrokenOff}, asStaged, "retry"},
@@ -176,8 +177,9 @@ func TestWhetherAFailedRequestIsRepeated(t *testing.T) {
 		"a private connection":     {", retry_on: 502", brokenOff, func(x *stagedTrip) { x.private = true; allowed(x) }, causeBrokenOff},
 		"a mirrored request":       {", retry_on: 502", brokenOff, func(x *stagedTrip) { x.optional = true; allowed(x) }, causeBrokenOff},
 		"its client has cancelled": {", retry_on: 502", brokenOff, func(x *stagedTrip) { allowed(x); x.left = true }, causeBrokenOff},
-		"the pool is removed":      {", retry_on: 502", brokenOff, func(x *stagedTrip) { allowed(x); x.client.w.site = other.current() }, causeBrokenOff},
-		"the retry has responded":  {"", invalid, func(x *stagedTrip) { x.retry, x.answered = retried, true }, causeInvalid},
+		"the pool is removed": {", retry_on: 502", brokenOff,
+			func(x *stagedTrip) { allowed(x); x.client.w.site = other.current() }, causeBrokenOff},
+		"the retry has responded": {"", invalid, func(x *stagedTrip) { x.retry, x.answered = retried, true }, causeInvalid},
 	} {
 		onTrip(t, stagedPool(t, c.keys), func(x *stagedTrip) {
 			w, own := x.client.w, x.site

@@ -53,7 +53,7 @@ func tryPackage(ctx context.Context, terms []*term, o *options, out io.Writer) (
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	s := &suite{dir: filepath.Dir(terms[0].file), scratch: scratch}
 	s.program, err = compile(ctx, terms, scratch)
 	if err != nil {
@@ -175,8 +175,8 @@ func (s *suite) failures(ctx context.Context, tests []*test, term int) []*test {
 }
 
 // execute runs the program, and returns its output and its CPU time.
-func (s *suite) execute(ctx context.Context, timeLimit, cpuLimit time.Duration, env []string, args ...string) (string, time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeLimit)
+func (s *suite) execute(ctx context.Context, limit, cpuLimit time.Duration, env []string, args ...string) (string, time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	script := fmt.Sprintf(`ulimit -t %.0f && exec "$0" -test.short -test.parallel 16 "$@"`, cpuLimit.Seconds())
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", script, s.program}, args...)...)

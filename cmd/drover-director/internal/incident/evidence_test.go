@@ -305,11 +305,13 @@ func TestEvidenceThatAProblemNeeds(t *testing.T) {
 		p    api.Problem
 		want needs
 	}{
-		"a server fails its clients":   {onServer(problem.ServerUnreachable, webVIP, problem.Critical), needs{symptoms: []string{"server_unreachable"}}},
-		"its agent is unreachable":     {onServer(problem.ServerUnreachable, "", problem.Critical), needs{}},
-		"it is ejected":                {onServer(problem.ServerUnreachable, webVIP, problem.Degraded), needs{}},
-		"a member is down":             {down("web1"), needs{poolSize: 3}},
-		"a member has not rebooted":    {of(problem.PoolImpaired, problem.Details{Service: "db", Server: "db2", Subject: problem.ByReboot}), needs{poolSize: 2}},
+		"a server fails its clients": {onServer(problem.ServerUnreachable, webVIP, problem.Critical),
+			needs{symptoms: []string{"server_unreachable"}}},
+		"its agent is unreachable": {onServer(problem.ServerUnreachable, "", problem.Critical), needs{}},
+		"it is ejected":            {onServer(problem.ServerUnreachable, webVIP, problem.Degraded), needs{}},
+		"a member is down":         {down("web1"), needs{poolSize: 3}},
+		"a member has not rebooted": {of(problem.PoolImpaired, problem.Details{Service: "db", Server: "db2", Subject: problem.ByReboot}),
+			needs{poolSize: 2}},
 		"a node reports its disk":      {of(problem.Storage, problem.Details{Node: "d2"}), needs{reporter: "d2"}},
 		"the node is gone":             {of(problem.Storage, problem.Details{Node: "d9"}), needs{}},
 		"a standby is unavailable":     {noDirector, needs{}},

@@ -59,7 +59,8 @@ func withPools(states ...gossip.PoolState) gossip.Distributing {
 }
 
 func TestCapacityOfAPool(t *testing.T) {
-	up, out := withPools(gossip.PoolState{Name: "shop", Servers: 1, Serving: 1}), withPools(gossip.PoolState{Name: "shop", Servers: 1, Down: 1})
+	up := withPools(gossip.PoolState{Name: "shop", Servers: 1, Serving: 1})
+	out := withPools(gossip.PoolState{Name: "shop", Servers: 1, Down: 1})
 	other, full := withPools(gossip.PoolState{Name: "blog"}), withPools(make([]gossip.PoolState, gossip.MaxRates)...)
 	for name, c := range map[string]struct {
 		records []gossip.Distributing

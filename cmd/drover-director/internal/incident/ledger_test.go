@@ -108,7 +108,8 @@ func TestNumberOfEndsThatAreKept(t *testing.T) {
 func TestWhatADeletionEnds(t *testing.T) {
 	l := newLedger("d1")
 	l.incidents["k"] = &incident{Key: "k", Problems: []watch{
-		{ID: "member", Server: "a", PoolSize: 2}, {ID: "listed", Server: "a"}, {ID: "other", Server: "b", PoolSize: 2}, {ID: "node", Reporter: "a"},
+		{ID: "member", Server: "a", PoolSize: 2}, {ID: "listed", Server: "a"},
+		{ID: "other", Server: "b", PoolSize: 2}, {ID: "node", Reporter: "a"},
 	}}
 	var got []string
 	for _, w := range l.deleteServer("a", false, time.Now()) {

@@ -7,11 +7,11 @@ import (
 )
 
 func TestFixesOfAMessage(t *testing.T) {
-	fix := func(k *problem.Kind, text string) problem.Problem { return k.New(problem.Details{Fix: text}) }
+	fix := func(text string) problem.Problem { return problem.Host.New(problem.Details{Fix: text}) }
 	for want, list := range map[string][]problem.Problem{
-		"a; b":                  {fix(problem.Host, ""), fix(problem.Host, "a"), fix(problem.Host, "a"), fix(problem.Host, "b"), fix(problem.Host, "c")},
+		"a; b":                  {fix(""), fix("a"), fix("a"), fix("b"), fix("c")},
 		"renew the certificate": {certificate},
-		"open port 80":          {fix(problem.OrderFailed, "open port 80")},
+		"open port 80":          {problem.OrderFailed.New(problem.Details{Fix: "open port 80"})},
 	} {
 		if got := fixes(list); got != want {
 			t.Errorf("got %q, want %q", got, want)
