@@ -34,5 +34,6 @@ for commit in "$@"; do
   check_record || status=1
   git -c safe.directory="$PWD" merge-base --is-ancestor 2f286d8d "$commit" || continue # and this in 0.9.0
   "$build/drover" lab exec --memory 512 -- "$here/stored_incidents.sh" "$old" "$build" </dev/null || status=1
+  "$build/drover" lab exec --memory 512 -- "$here/shortcut_upgrade.sh" "$old" "$build" </dev/null || status=1
 done
 exit $status
