@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cilium/ebpf"
@@ -235,6 +236,25 @@ func TestFailedResizeKeepsTheTable(t *testing.T) {
 			h.compare(p, h.warm(p))
 			h.crowd() // the programs use the table that the director reads
 		})
+	}
+}
+
+func TestFailedResizeIsLoggedOnceAndRepeatedLater(t *testing.T) {
+	h := newHost(t)
+	h.runner.sizer.memory = func() int64 { return 1 << 40 }
+	filtertest.DropCapabilities(t)
+	var log strings.Builder
+	for range 2 {
+		h.runner.sizer.paused = 0
+		h.crowd()
+		before := boottime.Now()
+		h.runner.fitSlots(slog.New(slog.NewTextHandler(&log, nil)))
+		if h.runner.tables.slots.bits != minSlotBits || h.runner.sizer.paused < before+resizeInterval {
+			t.Fatalf("%d bits, and the next attempt is due after %s", h.runner.tables.slots.bits, h.runner.sizer.paused-before)
+		}
+	}
+	if strings.Count(log.String(), "level=WARN") != 1 {
+		t.Errorf("log:\n%s", &log)
 	}
 }
 

@@ -3,6 +3,7 @@
 package handshake
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
+	"github.com/drover-lb/drover/internal/polltest"
 )
 
 func TestMain(m *testing.M) {
@@ -71,6 +73,14 @@ func (c *cable) wantSockets(want ...string) {
 	}
 }
 
+// awaitAck waits until a slot has recorded a number. An old or busy kernel leaves received frames to a thread.
+func awaitAck(t *testing.T, w *Watcher, number uint32) {
+	t.Helper()
+	polltest.Until(t, "the watcher sees the last ACK", func() bool {
+		return slices.ContainsFunc(w.buckets[:], func(b bucket) bool { return binary.BigEndian.Uint32(b.slots[0].lastAck[:]) == number })
+	})
+}
+
 // wantSeen delivers a served connection of each family, and fails unless the watcher reports exactly that.
 func (c *cable) wantSeen(t *testing.T, w *Watcher, deliver func(frame []byte)) {
 	t.Helper()
@@ -79,6 +89,7 @@ func (c *cable) wantSeen(t *testing.T, w *Watcher, deliver func(frame []byte)) {
 		deliver(c.frame(ends[0], ends[1], flagSYN, 0))
 		deliver(c.frame(ends[0], ends[1], flagACK, 1))
 		deliver(c.frame(ends[0], ends[1], flagACK, 500))
+		awaitAck(t, w, 500)
 		must(t, w.Watch(bothVIPs))
 		got := finish(t, w)
 		if len(got) != 2 || slices.ContainsFunc(got, func(o Outcome) bool { return !o.OK || o.Repeated }) {
@@ -203,6 +214,7 @@ func TestRunsBeforeTheShortcutAndTheFence(t *testing.T) {
 			c.send(c.frame(client4, vip4, flagSYN, 0))
 			must(t, sets[0].Put(h, eth0, tcfilter.NewProgram(takeAll))) // as when its table grows
 			c.send(c.frame(client4, vip4, flagACK, 1))
+			awaitAck(t, w, 1)
 			must(t, w.Watch(bothVIPs))
 			if got := finish(t, w); len(got) != 1 || !got[0].OK {
 				t.Errorf("outcomes: %+v", got)
