@@ -17,7 +17,8 @@ import (
 // with QEMU's -icount shift=0 a nanosecond is an instruction.
 type cable struct {
 	dut, lan int
-	header   int // bytes before each frame
+	header   int  // bytes before each frame
+	shortcut bool // the measured host has it
 	buffer   [1 << 16]byte
 	tally
 	servers   map[flow]byte // the last byte of the hardware address to which each flow went
@@ -36,10 +37,10 @@ type tally struct {
 
 // runCable replies with a line to each line of the standard input: first to "calibrate", then to names of traffic. With gro, the measured
 // host merges segments, and neither verifies nor splits them, as with an ordinary network card.
-func runCable(gro bool) (err error) {
+func runCable(gro, shortcut bool) (err error) {
 	runtime.LockOSThread()
 	debug.SetGCPercent(-1)
-	c := &cable{servers: make(map[flow]byte)}
+	c := &cable{shortcut: shortcut, servers: make(map[flow]byte)}
 	var flags uint16
 	if gro {
 		flags, c.header = unix.IFF_VNET_HDR|unix.IFF_NAPI, virtioHeader

@@ -1,8 +1,8 @@
 // Command forwarding counts the instructions that a director needs for a packet, beside keepalived. run.sh uses its three commands:
 //
-//	forwarding wire [gro]    in the guest: the cable of the measured host, and its clients
-//	forwarding serve         in the guest: a server for the health checks
-//	forwarding report LOG... prints the ratios in the output of the guests, and fails if one misses its target
+//	forwarding wire SUBJECT PLAN  in the guest: the cable of the measured host, and its clients
+//	forwarding serve              in the guest: a server for the health checks
+//	forwarding report LOG...      prints the ratios in the output of the guests, and fails if one misses its target
 package main
 
 import (
@@ -27,7 +27,7 @@ func run(args []string) error {
 	}
 	switch args[0] {
 	case "wire":
-		return runCable(slices.Contains(args, "gro"))
+		return runCable(slices.Contains(args, "gro"), slices.Contains(args, "shortcut"))
 	case "serve":
 		empty := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 		return (&http.Server{Addr: ":80", Handler: empty, ReadHeaderTimeout: time.Minute}).ListenAndServe()

@@ -52,14 +52,18 @@ type row struct {
 }
 
 var rows = []row{
-	{"ACKs of 200 connections", "acks", [2]float64{1.26, 0.55}, ""},
+	{"HTTPS site, 500,000 flows", "https", [2]float64{1.16, 0.6}, ""},
+	{"video site, 500,000 flows", "video", [2]float64{1.16, 0.55}, ""},
+	{"evenly paced site, 250,000 flows", "paced", [2]float64{1.16, 0.55}, ""},
+	{"WebSocket site, 3,000 flows", "websocket", [2]float64{1.23, 1.1}, ""},
+	{"ACKs of 200 connections", "acks", [2]float64{1.16, 0.45}, ""},
 	{"the same, IPv6", "acks-ipv6", [2]float64{1.28, 0.55}, ""},
 	{"5,000 TCP connections with 10 packets a second", "many-tcp", [2]float64{1.3, 0.7}, ""},
 	{"5,000 UDP flows with 10 packets a second", "many-udp", [2]float64{1.3, 0.7}, ""},
 	{"uploads in full segments, with GRO", "uploads", [2]float64{1.3, 0.9}, ""},
-	{"connections of 10 packets", "short", [2]float64{1.2, 0.85}, ""},
-	{"SYN flood", "syns", [2]float64{1.12, 1.15}, ""},
-	{"UDP with one_packet", "one-packet", [2]float64{1.2, 1.22}, ""},
+	{"connections of 10 packets", "short", [2]float64{1.2, 0.73}, ""},
+	{"SYN flood", "syns", [2]float64{1.12, 1.1}, ""},
+	{"UDP with one_packet", "one-packet", [2]float64{1.2, 1.17}, ""},
 	{"1,000 connections with a packet in 12 s", "quiet", [2]float64{1.5, 1.55}, ""},
 	{"ACKs beside an IPv6 VIP, against those without", "acks-dual-stack", [2]float64{1.07, 1.16}, "acks"},
 }

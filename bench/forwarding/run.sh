@@ -37,15 +37,17 @@ cp "$here/init" own/
 
 # The CPU has no fast string instructions, because QEMU would count each of their bytes. Mitigations differ between CPUs, so they are off.
 guest() {
-  timeout --foreground 1h qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=0,sleep=off -m 1536 -nographic -nic none -no-reboot \
+  local memory=1536
+  [ "$2" != sites ] || memory=6144 # the shortcut's table may use a 32nd
+  timeout --foreground 1h qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=0,sleep=off -m $memory -nographic -nic none -no-reboot \
     -kernel vmlinuz -initrd initrd -append "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable clocksource=tsc -- $1 $2" </dev/null |
     sed -u 's,\r,,' >"$1-$2.log"
   grep -a '^RESULT' "$1-$2.log" || true
-  grep -q '^finished' "$1-$2.log" || tail -n 50 "$1-$2.log"
+  grep -q '^finished' "$1-$2.log" || { tail -n 50 "$1-$2.log"; return 1; }
 }
 export -f guest
 [ -n "${SUBJECTS:-}${PLANS:-}" ] || rm -f ./*.log
-for plan in ${PLANS:-many plain busy gro}; do
+for plan in ${PLANS:-sites many plain busy gro}; do
   for subject in ${SUBJECTS:-keepalived drover shortcut}; do echo "$subject $plan"; done
 done | xargs -P 2 -L 1 bash -c 'guest "$@"' -
 "$programs/bench-forwarding" report ./*.log

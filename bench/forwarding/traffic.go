@@ -27,7 +27,7 @@ type traffic struct {
 	round          func(pause time.Duration) // which follows each batch
 	pause          time.Duration
 	warm, measured time.Duration // at least
-	connections    []flow        // which are reset afterwards, so that they do not affect the next measurement
+	connections    func() []flow // may be nil; they are reset afterwards, so that they do not affect the next measurement
 	size           int           // of the data in most packets
 }
 
@@ -55,7 +55,7 @@ func (c *cable) send(flows []flow, pause time.Duration, packet func(flow) []byte
 // downloads returns connections that each acknowledge data once in a period.
 func (c *cable) downloads(n int, vip netip.Addr, period time.Duration) *traffic {
 	all, step, acks := c.flows(n, vip, 80), 0, make(map[flow][]byte)
-	return &traffic{connections: all, pause: period * batch / time.Duration(n), warm: 3 * time.Second, measured: syncCycle,
+	return &traffic{connections: func() []flow { return all }, pause: period * batch / time.Duration(n), warm: 3 * time.Second, measured: syncCycle,
 		round: func(pause time.Duration) {
 			c.send(all, pause, func(f flow) []byte {
 				if step <= firstACK { // which is then repeated, because building frames takes longer than forwarding them
@@ -86,7 +86,7 @@ func (c *cable) uploads() *traffic {
 	t.size, t.pause, t.warm = fullSegment, 80*time.Millisecond, time.Second
 	t.round = func(pause time.Duration) {
 		var frames [][]byte
-		for _, f := range t.connections {
+		for _, f := range t.connections() {
 			for n := sent; n < sent+merged; n++ {
 				flags := byte(ack)
 				if n == sent+merged-1 {
@@ -112,7 +112,7 @@ func (c *cable) short(pause time.Duration) {
 	c.send(all, pause, func(f flow) []byte { return f.tcp(ack, 102, 16*fullSegment+1, 0) })
 }
 
-// traffic returns the traffic with a name; nil if there is none.
+// traffic returns the uniform traffic with a name; nil if there is none.
 func (c *cable) traffic(name string) *traffic {
 	newFlows := func(round func(time.Duration)) *traffic {
 		return &traffic{round: round, pause: 20 * time.Millisecond, warm: 3 * time.Second, measured: 2 * time.Second}
@@ -148,8 +148,14 @@ func (c *cable) traffic(name string) *traffic {
 }
 
 // measure warms up with a kind of traffic, and returns its result.
-func (c *cable) measure(name string) (result, error) {
+func (c *cable) measure(name string) (_ result, err error) {
 	t := c.traffic(name)
+	if s, ok := sites[name]; ok {
+		t, err = c.wholeSite(&s)
+		if err != nil {
+			return result{}, err
+		}
+	}
 	if t == nil {
 		return result{}, fmt.Errorf("unknown traffic %q", name)
 	}
@@ -170,7 +176,9 @@ func (c *cable) measure(name string) (result, error) {
 	}
 	r := result{traffic: name, sent: c.sent, arrived: c.arrived, moved: c.moved, frames: c.frames,
 		instructions: int(c.spent+syncing)/c.sent - c.generator[t.size]}
-	c.send(t.connections, time.Millisecond, func(f flow) []byte { return f.tcp(rst, 101, 0, 0) })
+	if t.connections != nil {
+		c.send(t.connections(), time.Millisecond, func(f flow) []byte { return f.tcp(rst, 101, 0, 0) })
+	}
 	return r, nil
 }
 

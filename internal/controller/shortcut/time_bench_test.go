@@ -67,6 +67,7 @@ func newTimedHost(t *testing.T) *timedHost {
 		services, approved[s.Key], h.served[s.vip], h.links[l.Attrs().Index] = append(services, s), to.service, group, l
 	}
 	h.must(h.runner.router.write(routes))
+	h.runner.links.attached = h.links
 	h.runner.gate.setServices(services)
 	h.runner.gate.setServed(h.served)
 	h.runner.gate.approve(approved)
@@ -119,6 +120,21 @@ func (h *timedHost) timeForwarding(flows, packets int) time.Duration {
 	return d
 }
 
+func (h *timedHost) attach() {
+	h.must(h.runner.filters.host.Refresh())
+	if failed := h.runner.filters.apply(h.links); len(failed) > 0 {
+		h.Fatal(failed)
+	}
+}
+
+// fitTable lets the table of slots grow as on a director with a number of flows.
+func (h *timedHost) fitTable(flows, packets int) {
+	h.attach()
+	for last, bits := 0, h.runner.tables.slots.bits; bits != last; last, bits = bits, h.fit() {
+		h.timeForwarding(flows, packets)
+	}
+}
+
 // Instructions omit cache misses, and lines of the cache that CPUs share.
 //
 //test:bench-forwarding
@@ -126,24 +142,24 @@ func TestTimeBesideRouting(t *testing.T) {
 	const rounds, packets = 9, 500_000
 	h := newTimedHost(t)
 	h.timePackets(2, 10_000, nil) // fills the queues of the taps, whose frames are not counted
-	t.Log("FLOWS  ROUTING  SHORTCUT  RATIO  SHARE (medians for a packet on each of two CPUs, without the generator)")
+	t.Log("FLOWS  ROUTING  SHORTCUT  RATIO  SHARE  SLOTS (medians for a packet on each of two CPUs, without the generator)")
 	for _, flows := range []int{200, 10_000, 100_000} {
 		var generator, routing, shortcut []time.Duration
 		var taken uint64
+		h.fitTable(flows, packets)
 		for range rounds {
 			h.must(errors.Join(h.runner.filters.host.Refresh(), h.runner.filters.detach()))
 			generator = append(generator, h.timePackets(flows, packets, func(b []byte) { b[12], b[13] = 0x88, 0xb6 }))
 			routing = append(routing, h.timeForwarding(flows, packets))
-			if failed := h.runner.filters.apply(h.links); len(failed) > 0 {
-				t.Fatal(failed)
-			}
+			h.attach()
 			before := h.counted()
 			shortcut = append(shortcut, h.timeForwarding(flows, packets))
 			taken += h.counted() - before
 		}
 		median := func(list []time.Duration) time.Duration { return slices.Sorted(slices.Values(list))[rounds/2] }
 		routed, short := median(routing)-median(generator), median(shortcut)-median(generator)
-		t.Logf("%d  %s  %s  %.2f  %d%%", flows, routed, short, float64(short)/float64(routed), 100*taken/(rounds*timedCPUs*packets))
+		t.Logf("%d  %s  %s  %.2f  %d%%  %d", flows, routed, short, float64(short)/float64(routed), 100*taken/(rounds*timedCPUs*packets),
+			1<<h.runner.tables.slots.bits)
 		if taken == 0 {
 			t.Error("no packet has taken the shortcut")
 		}
