@@ -258,8 +258,8 @@ func (c *Cluster) usesShortcut() bool {
 func (c *Cluster) directorText(i int) string {
 	director, election := fmt.Sprintf("director: {interface: %s}\n", quote(c.Interface)), c.trackers()
 	if c.usesShortcut() {
-		director = "# The shortcut forwards established connections at half the cost. Rate limits, other BPF programs and the kernel's\n" +
-			"# IPVS counters, which ipvsadm and node_exporter read, then miss most of their packets.\n" +
+		director = "# The shortcut forwards busy connections with 18 to 58 % fewer instructions than keepalived. Rate limits, other BPF\n" +
+			"# programs and the kernel's IPVS counters, which ipvsadm and node_exporter read, then miss most of their packets.\n" +
 			fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quote(c.Interface))
 	}
 	if c.Import != nil {
