@@ -107,5 +107,8 @@ func measureEvent(t *testing.T, e event, seed uint64) impact {
 	r := newSite(t, e.site, e.prepare).beginTrial(seed)
 	r.inject(e)
 	r.repair()
+	if r.crowd.checkServed(t.Context()) == nil {
+		r.awaitRecovery() // a daemon that starts slowly may only now interrupt the clients
+	}
 	return r.finish()
 }

@@ -60,6 +60,11 @@ func (r *trial) repair() {
 	r.log.logf("fault", "the event ends")
 	r.undo()
 	r.startDaemons(r.members...)
+	r.awaitRecovery()
+}
+
+// awaitRecovery waits until no client has failed for 2 s.
+func (r *trial) awaitRecovery() {
 	time.Sleep(2 * time.Second)
 	if err := r.poll(maxRecovery, r.crowd.checkServed); err != nil && r.keepalived == "" {
 		r.t.Errorf("the site has not recovered: %v", err)
