@@ -79,6 +79,8 @@ type Monitor struct {
 	held      map[netip.Addr]bool
 	link      string // on which clients arrive
 
+	usesSocket bool // the watcher's fallback has been logged
+
 	heldSince map[netip.Addr]time.Time
 	transfers handshake.Transfers
 	saturated saturation
@@ -310,6 +312,10 @@ func (m *Monitor) watch() {
 	}
 	if m.watcher != nil {
 		m.unwatched = m.watcher.Watch(vips)
+		if why := m.watcher.Fallback(); why != nil && !m.usesSocket {
+			m.usesSocket = true
+			m.o.Log.Info("watching handshakes with a packet socket instead of tcx", "why", why)
+		}
 	}
 }
 

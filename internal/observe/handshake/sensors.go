@@ -45,6 +45,7 @@ type sensors struct {
 	observer *tcfilter.Observer // nil once one socket serves all interfaces, and so is host
 	host     *tcfilter.Host
 	byIndex  map[int]*sensor
+	fallback error // why one socket serves all interfaces
 }
 
 // openSensors starts the program, which has a form for sockets and one for tcx.
@@ -53,9 +54,9 @@ func openSensors(forSockets, forTCX asm.Instructions) (*sensors, error) {
 	if err := s.setFilter(forSockets); err != nil {
 		return nil, err
 	}
-	if h, err := tcfilter.Connect(); err == nil {
-		s.host = h
-		s.observer, _ = tcfilter.LoadObserver(tcfilter.Handshakes, forTCX) // before Linux 6.6, that may need CAP_PERFMON
+	s.host, s.fallback = tcfilter.Connect()
+	if s.fallback == nil {
+		s.observer, s.fallback = tcfilter.LoadObserver(tcfilter.Handshakes, forTCX) // before Linux 6.6, that may need CAP_PERFMON
 	}
 	if _, err := s.update(); err != nil {
 		s.close()
@@ -94,12 +95,15 @@ func (s *sensors) update() (disturbed bool, err error) {
 	if s.byIndex[tap.AllInterfaces] != nil {
 		return false, nil
 	}
-	if s.observer == nil || s.host.Refresh() != nil {
-		return s.watchAll()
+	if s.observer == nil {
+		return s.watchAll(s.fallback)
+	}
+	if s.host.Refresh() != nil { // the next call lists the interfaces again
+		return true, nil
 	}
 	wanted := s.interfaces()
 	if len(wanted) > maxSensors {
-		return s.watchAll()
+		return s.watchAll(fmt.Errorf("there are more than %d interfaces", maxSensors))
 	}
 	for index, x := range s.byIndex {
 		if wanted[index] == nil {
@@ -118,23 +122,26 @@ func (s *sensors) update() (disturbed bool, err error) {
 			moves, disturbed = old.moves+1, true
 		}
 		if err := s.add(l, moves); err != nil && !errors.Is(err, unix.ENODEV) {
-			return s.watchAll()
+			return s.watchAll(fmt.Errorf("interface %s: %w", l.Attrs().Name, err))
 		}
+		disturbed = disturbed || l.Type() != "veth" // routers may have moved connections to it; containers would keep the table empty
 	}
 	return disturbed, nil
 }
 
-// interfaces returns the interfaces that need a sensor, by index. The ports of a bond or a bridge pass their packets to that. An interface
-// that goes down keeps its sensor, which then misses nothing when it returns.
+// interfaces returns the interfaces that need a sensor, by index. That includes ports, because filters can drop a packet before it
+// reaches their bond or bridge. For containers and virtual machines, the bridge suffices. An interface that goes down keeps its sensor,
+// which then misses nothing when it returns.
 func (s *sensors) interfaces() map[int]netlink.Link {
-	masters, wanted := make(map[int]bool), make(map[int]netlink.Link)
+	bridges, wanted := make(map[int]bool), make(map[int]netlink.Link)
 	for _, l := range s.host.Links {
-		masters[l.Attrs().Index] = slices.Contains([]string{"bond", "bridge"}, l.Type())
+		bridges[l.Attrs().Index] = l.Type() == "bridge"
 	}
 	for _, l := range s.host.Links {
 		a := l.Attrs()
 		inUse := a.Flags&net.FlagUp != 0 || s.byIndex[a.Index] != nil
-		if inUse && a.Index != loopbackIndex && !masters[a.MasterIndex] {
+		isGuest := bridges[a.MasterIndex] && slices.Contains([]string{"veth", "tuntap"}, l.Type())
+		if inUse && a.Index != loopbackIndex && !isGuest {
 			wanted[a.Index] = l
 		}
 	}
@@ -166,13 +173,13 @@ func (s *sensors) add(l netlink.Link, moves int) (err error) {
 }
 
 // watchAll replaces the sensors with one socket, for the rest of the process. It returns like update.
-func (s *sensors) watchAll() (disturbed bool, err error) {
+func (s *sensors) watchAll(why error) (disturbed bool, err error) {
 	socket, err := tap.Open(s.attachFilter)
 	if err != nil {
 		return true, err
 	}
 	s.closeSensors()
-	s.byIndex[tap.AllInterfaces] = &sensor{socket: socket}
+	s.byIndex[tap.AllInterfaces], s.fallback = &sensor{socket: socket}, why
 	return true, nil
 }
 

@@ -180,6 +180,9 @@ func TestManyInterfacesShareOneSocket(t *testing.T) {
 	c.wantSeen(t, w, c.sendVia("peer0", "pod0", slices.Clone))
 	c.wantSeen(t, w, c.send)
 	c.wantSockets("all")
+	if w.Fallback() == nil {
+		t.Error("the socket has no reason")
+	}
 	if programs, _ := filtertest.TCX(c.eth0); len(programs) > 0 {
 		t.Error("eth0 also has the tcx program")
 	}
@@ -251,6 +254,57 @@ func TestAnotherProgramTakesTheFirstPlace(t *testing.T) {
 		c.wantSeen(t, w, c.send)
 	}
 	c.wantSockets("eth0")
+}
+
+func TestPacketsThatAPortDrops(t *testing.T) {
+	c := newCable(t)
+	c.ip("link add up0 up type bond\nlink set eth0 down\nlink set eth0 master up0")
+	h, err := tcfilter.Open()
+	must(t, err)
+	defer h.Close()
+	must(t, (&tcfilter.Set{Filter: tcfilter.Ports}).Put(h, c.eth0, tcfilter.NewProgram(takeAll)))
+	w := openWatcher(t)
+	defer w.Close()
+	c.wantSeen(t, w, c.sendVia("wire", "up0", slices.Clone))
+}
+
+func TestOnlyGuestsOfABridgeHaveNoSensor(t *testing.T) {
+	attrs := func(index, master int) netlink.LinkAttrs {
+		return netlink.LinkAttrs{Index: index, MasterIndex: master, Flags: net.FlagUp}
+	}
+	s := &sensors{host: &tcfilter.Host{Links: []netlink.Link{
+		&netlink.Device{LinkAttrs: attrs(loopbackIndex, 0)},
+		&netlink.Bridge{LinkAttrs: attrs(2, 0)},
+		&netlink.Device{LinkAttrs: attrs(3, 2)},
+		&netlink.Veth{LinkAttrs: attrs(4, 2)},
+		&netlink.Tuntap{LinkAttrs: attrs(5, 2)},
+		&netlink.Veth{LinkAttrs: attrs(6, 0)},
+		&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 7}},
+	}}}
+	wanted := s.interfaces()
+	for index, want := range []bool{false, false, true, true, false, false, true, false} {
+		if got := wanted[index] != nil; got != want {
+			t.Errorf("interface %d has a sensor: %t", index, got)
+		}
+	}
+}
+
+// Its ACK may have arrived on the new interface.
+func TestNewUplinkDiscardsAnOpenHandshake(t *testing.T) {
+	c := newCable(t)
+	if !c.hasTCX() {
+		t.Skip("tcx needs Linux 6.6")
+	}
+	w := openWatcher(t)
+	defer w.Close()
+	for link, outcomes := range map[string]int{"veth": 1, "bond": 0} {
+		c.send(c.frame(client4, vip4, flagSYN, 0))
+		c.ip(fmt.Sprintf("link add new%s up type %[1]s", link))
+		must(t, w.Watch(bothVIPs))
+		if got := finish(t, w); len(got) != outcomes {
+			t.Errorf("after a new %s: %+v", link, got)
+		}
+	}
 }
 
 func TestSocketBesideAnAgent(t *testing.T) {

@@ -122,6 +122,9 @@ func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
 	return errors.Join(errs...)
 }
 
+// Fallback returns why one packet socket serves all interfaces, which makes each packet more expensive; otherwise nil.
+func (w *Watcher) Fallback() error { return w.sensors.fallback }
+
 // Prefer lets a client use the reserved slots. For IPv6, this applies to its /64.
 func (w *Watcher) Prefer(client netip.Addr) {
 	_ = w.preferred.Put(preferenceKey(client), uint8(1)) // without it, the client is sampled like any other
