@@ -73,12 +73,23 @@ func (k *hook) anchor() ebpf.ProgramID {
 	return 0
 }
 
-// checkRank returns an error if an instance of the shortcut must move among Drover's programs. It is the only filter that moves for this
-// reason, so processes of different versions do not compete.
+// checkRank returns an error if an instance must move among Drover's programs. Filters only move past those that never move past them, so
+// processes do not compete, whatever their versions.
 func (k *hook) checkRank(id ebpf.ProgramID) error {
-	if k.Filter != ShortcutIngress {
-		return nil
+	switch k.Filter {
+	case ShortcutIngress:
+		return k.checkShortcut(id)
+	case ForwardIngress, TranslateIngress: // a new tc filter is always the first, so the shortcut cannot follow these by itself
+		list := k.leadingTC()
+		own := slices.IndexFunc(list, func(p program) bool { return p.id == id })
+		if slices.ContainsFunc(list[:max(own, 0)], func(p program) bool { return p.name == ShortcutIngress.Name }) {
+			return fmt.Errorf("the filter %s runs before it", ShortcutIngress.Name)
+		}
 	}
+	return nil
+}
+
+func (k *hook) checkShortcut(id ebpf.ProgramID) error {
 	inTCX, list := slices.Contains(k.tcx.programs, id), k.leadingTCX()
 	if !inTCX {
 		list = append(list, k.leadingTC()...)

@@ -27,21 +27,17 @@ func TestShortcutRunsEarly(t *testing.T) {
 	for _, tc := range []struct {
 		attached []Filter
 		want     []Filter // the first ones
-		needsTCX bool
 	}{
-		{[]Filter{shortcut, fence, checks}, []Filter{shortcut}, false},
-		{[]Filter{fence, shortcut, checks}, []Filter{shortcut}, false},
-		{[]Filter{fence, checks, shortcut}, []Filter{shortcut}, false},
-		{[]Filter{fence, shortcut, splice}, []Filter{splice, shortcut}, false},
-		{[]Filter{splice, fence, shortcut}, []Filter{splice, shortcut}, true},
-		{[]Filter{shortcut, splice, fence}, []Filter{splice, shortcut}, true},
+		{[]Filter{shortcut, fence, checks}, []Filter{shortcut}},
+		{[]Filter{fence, shortcut, checks}, []Filter{shortcut}},
+		{[]Filter{fence, checks, shortcut}, []Filter{shortcut}},
+		{[]Filter{fence, shortcut, splice}, []Filter{splice, shortcut}},
+		{[]Filter{splice, fence, shortcut}, []Filter{splice, shortcut}},
+		{[]Filter{splice, shortcut}, []Filter{splice, shortcut}},
 	} {
 		t.Run("", func(t *testing.T) {
 			h, l := newHost(t)
 			_, hasTCX := ft.TCX(l)
-			if tc.needsTCX && !hasTCX {
-				t.Skip("tcx needs Linux 6.6")
-			}
 			ft.DropCapabilities(t)
 			var sets []*Set
 			for _, f := range tc.attached {
@@ -51,7 +47,7 @@ func TestShortcutRunsEarly(t *testing.T) {
 			for _, mayMove := range []bool{!hasTCX, false} {
 				for _, s := range sets {
 					must(t, s.Repair(h))
-					if moved, permitted := s.Repaired() != nil, mayMove && s.Filter == shortcut; moved && !permitted {
+					if moved, permitted := s.Repaired() != nil, mayMove && rank(s.Name) < len(early); moved && !permitted {
 						t.Errorf("%s has moved", s.Name)
 					}
 				}
