@@ -104,7 +104,8 @@ func (f *filters) apply(links map[int]netlink.Link) map[int]error {
 }
 
 // replace attaches other programs to links. If that fails on an interface where the current ones run, it restores these on all.
-func (f *filters) replace(next programs, links map[int]netlink.Link) error {
+// It first calls invalidate, because their slots have missed the packets in between.
+func (f *filters) replace(next programs, links map[int]netlink.Link, invalidate func()) error {
 	if err := errors.Join(next.arriving.Check(), next.leaving.Check(), f.host.Refresh()); err != nil {
 		return err
 	}
@@ -112,6 +113,7 @@ func (f *filters) replace(next programs, links map[int]netlink.Link) error {
 	f.programs = next
 	for index, err := range f.apply(links) {
 		if failedBefore[index] == nil {
+			invalidate()
 			f.programs = current
 			f.apply(links)
 			return err

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// The table grows fourfold above the load crowded, and shrinks as much after shrinkDelay below the load sparse.
+	// The table grows fourfold above the load crowded, and shrinks as much after shrinkDelay below the average load sparse.
 	crowded, sparse = 1. / 3, 1. / 32
 	resizeBits      = 2
+	averaged        = 16 // samples; a single one is too coarse for sparse
 	shrinkDelay     = 10 * time.Minute
 	// memoryShare limits the old and the new table together to that part of the memory that the director may use.
 	memoryShare = 32
@@ -24,16 +25,19 @@ const (
 type sizer struct {
 	memory func() int64 // the bytes that the director may use; 0 if that is unknown
 
+	average  float64       // of the recent loads
 	lastBusy time.Duration // when the table was last resized, or not sparse
 	paused   time.Duration // until then, the size stays
 	failure  string        // the last one that was logged
+	limited  int           // the bits of the last table for which a lack of memory was logged
 }
 
 func newSizer() sizer { return sizer{memory: func() int64 { return memlimit.Of(os.DirFS("/")) }} }
 
-// choose returns the bits that a table with a load should have.
-func (s *sizer) choose(now time.Duration, bits int, load float64) int {
-	if load >= sparse {
+// choose returns the bits that a table with a load should have. It logs once for each size if memory keeps the table small.
+func (s *sizer) choose(now time.Duration, bits int, load float64, log *slog.Logger) int {
+	s.average += (load - s.average) / averaged
+	if s.average >= sparse {
 		s.lastBusy = now
 	}
 	switch {
@@ -52,13 +56,18 @@ func (s *sizer) choose(now time.Duration, bits int, load float64) int {
 		}
 	}
 	s.paused = now + resizeInterval
+	if bits < maxSlotBits && bits != s.limited {
+		s.limited = bits
+		log.Info("the shortcut's table is crowded, and a larger one needs more memory; flows without a slot take the usual path",
+			"mebibytes_available", s.memory()>>20, "mebibytes_needed", memoryShare*3*slotSize<<bits>>20)
+	}
 	return bits
 }
 
 // fitSlots resizes the table of slots if its load demands that.
 func (r *runner) fitSlots(log *slog.Logger) {
 	now, old := boottime.Now(), r.tables.slots
-	bits := r.sizer.choose(now, old.bits, old.load(now))
+	bits := r.sizer.choose(now, old.bits, old.load(now), log)
 	if bits == old.bits {
 		return
 	}
@@ -87,7 +96,7 @@ func (r *runner) resize(bits int) error {
 	defer r.gate.invalidate() // a flow may have ended on an interface that had the other table
 	next := *r.tables
 	next.slots = slots
-	if err := r.filters.replace(newPrograms(&next), r.links.attached); err != nil {
+	if err := r.filters.replace(newPrograms(&next), r.links.attached, r.gate.invalidate); err != nil {
 		slots.close()
 		return err
 	}

@@ -58,7 +58,7 @@ func (h *host) crowd() {
 
 // fit lets the runner choose the size of its table, and returns its bits.
 func (h *host) fit() int {
-	h.runner.fitSlots(slog.New(slog.DiscardHandler))
+	h.runner.fitSlots(discard)
 	return h.runner.tables.slots.bits
 }
 
@@ -99,7 +99,7 @@ func TestTableFollowsTheFlows(t *testing.T) {
 	h.compare(p, h.warm(p))
 	h.wantReleased(small)
 	large := h.tableID()
-	h.runner.sizer.lastBusy -= shrinkDelay
+	h.runner.sizer.lastBusy, h.runner.sizer.average = h.runner.sizer.lastBusy-shrinkDelay, 0
 	if bits := h.fit(); bits != minSlotBits {
 		t.Fatalf("%d bits after the flows have ended", bits)
 	}
@@ -223,7 +223,13 @@ func TestFailedResizeKeepsTheTable(t *testing.T) {
 			return h.runner.resize(minSlotBits + 1)
 		},
 		"attached, but not running": func(h *host) error {
-			return h.runner.filters.replace(programs{ignoresProbes, ignoresProbes}, h.runner.links.attached)
+			var during *tcfilter.Program
+			f := h.runner.filters
+			err := f.replace(programs{ignoresProbes, ignoresProbes}, h.runner.links.attached, func() { during = f.arriving })
+			if during != ignoresProbes {
+				h.Error("the old slots are not invalidated before their programs return")
+			}
+			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
