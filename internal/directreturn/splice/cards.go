@@ -15,8 +15,9 @@ import (
 	"github.com/drover-lb/drover/internal/host/offload"
 )
 
-// portPause is the time between the changes of two ports of a bond, in which the first can recover from a reset of its link.
-const portPause = 15 * time.Second
+// portPause is the time between the changes of two ports of a bond, in which the first can recover from a reset of its link. A switch
+// with STP blocks it for 30 s.
+const portPause = 35 * time.Second
 
 // cards prepares the interfaces of a distributor's host. Its filter redirects packets before the IP stack has parsed them, and cannot pass
 // them on instead. The kernel drops a merged packet then, unless GRO has recorded where its TCP header begins.
