@@ -10,7 +10,7 @@ import (
 // times of scripts are seconds.
 //
 // On all sites, a round trip has a median of 40 ms. A connection begins with SYN, ACK and the three packets of TLS 1.3, and ends with an
-// alert, FIN and ACK. A download runs at 20 Mbit/s, and the client acknowledges every fourth segment. The number of connections is constant.
+// alert, FIN and ACK. A download runs at 20 Mbit/s, and the client acknowledges every fourth segment. The number of flows is constant.
 type site struct {
 	flows int
 	// The guest can forward about 100,000 packets in one of its seconds. So only the flows in the first of this many parts of the shortcut's
@@ -93,8 +93,8 @@ func (s *script) request(bytes float64) {
 	}
 }
 
-// browse loads a page. On average, a connection has 2 pages of 4 requests, 8 s apart (median). A response has a median of 8 kB and a mean of
-// 40 kB. 40 % of the connections then close at once, and the others after 60 s, with one keep-alive probe.
+// browse loads a page. On average, a connection has 2 pages of 4 requests, 8 s apart (median). A response has a median of 8 kB and a mean
+// of 40 kB. 40 % of the connections then close at once, and the others after 60 s, with one keep-alive probe.
 func (s *script) browse() bool {
 	for more := true; more; more = s.Float64() < 0.75 {
 		s.request(min(s.logNormal(8e3, 1.8), 5e6))

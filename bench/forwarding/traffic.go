@@ -55,7 +55,8 @@ func (c *cable) send(flows []flow, pause time.Duration, packet func(flow) []byte
 // downloads returns connections that each acknowledge data once in a period.
 func (c *cable) downloads(n int, vip netip.Addr, period time.Duration) *traffic {
 	all, step, acks := c.flows(n, vip, 80), 0, make(map[flow][]byte)
-	return &traffic{connections: func() []flow { return all }, pause: period * batch / time.Duration(n), warm: 3 * time.Second, measured: syncCycle,
+	return &traffic{connections: func() []flow { return all }, pause: period * batch / time.Duration(n),
+		warm: 3 * time.Second, measured: syncCycle,
 		round: func(pause time.Duration) {
 			c.send(all, pause, func(f flow) []byte {
 				if step <= firstACK { // which is then repeated, because building frames takes longer than forwarding them

@@ -39,8 +39,8 @@ func LoadObserver(f Filter, code asm.Instructions) (*Observer, error) {
 	return &Observer{p, id}, nil
 }
 
-// ErrShared is the error for an interface with a filter of an agent. That process cannot identify an observer, and would move its own filter
-// to the front again.
+// ErrShared is the error for an interface with a filter of an agent. That process cannot identify an observer, and would move its own
+// filter to the front again.
 var ErrShared = errors.New("an agent has a filter on the interface")
 
 // Attach makes the observer the first program of an interface, until the result is closed.
