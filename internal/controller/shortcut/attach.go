@@ -103,23 +103,30 @@ func (f *filters) apply(links map[int]netlink.Link) map[int]error {
 	return failed
 }
 
-// replace attaches other programs to links. If that fails on an interface where the current ones run, it restores these on all.
-// It first calls invalidate, because their slots have missed the packets in between.
-func (f *filters) replace(next programs, links map[int]netlink.Link, invalidate func()) error {
+// replace attaches the programs of another table to links. If that fails on an interface where the current ones run, it restores these on
+// all. It suspends the shortcut while the ingress programs differ, because each table then misses the packets of some interfaces.
+func (f *filters) replace(next programs, links map[int]netlink.Link, suspend func(bool)) error {
 	if err := errors.Join(next.arriving.Check(), next.leaving.Check(), f.host.Refresh()); err != nil {
 		return err
 	}
 	current, failedBefore := f.programs, f.failed
-	f.programs = next
-	for index, err := range f.apply(links) {
-		if failedBefore[index] == nil {
-			invalidate()
-			f.programs = current
-			f.apply(links)
-			return err
+	change := func(to programs) error {
+		f.programs = to
+		for index, err := range f.apply(links) {
+			if failedBefore[index] == nil {
+				f.programs = current
+				f.apply(links)
+				return err
+			}
 		}
+		return nil
 	}
-	return nil
+	if err := change(programs{current.arriving, next.leaving}); err != nil {
+		return err
+	}
+	suspend(true)
+	defer suspend(false)
+	return change(next)
 }
 
 // detach removes the programs from all interfaces.

@@ -3,6 +3,7 @@ package shortcut
 import (
 	"encoding/binary"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"sync"
@@ -18,8 +19,9 @@ import (
 type gate struct {
 	leased bool // VIPs other than anycast ones need a lease
 
-	mu      sync.Mutex // guards the fields below, and writes to control
-	control *control   // nil while the shortcut is off
+	mu        sync.Mutex // guards the fields below, and writes to control
+	control   *control   // nil while the shortcut is off
+	suspended bool
 
 	// A service is open if all three of these have it.
 	services []service             // in the kernel's table
@@ -44,9 +46,21 @@ func (g *gate) invalidate() {
 }
 
 func (g *gate) invalidateLocked() {
-	if g.control != nil {
+	switch {
+	case g.control == nil:
+	case g.suspended:
+		g.control.since.Store(math.MaxUint64)
+	default:
 		g.control.since.Store(uint64(boottime.Now()))
 	}
+}
+
+// suspend makes all packets take the usual path, or ends that. No earlier slot is valid afterwards.
+func (g *gate) suspend(on bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.suspended = on
+	g.invalidateLocked()
 }
 
 // connect closes all services in the current control, and continues with another, which may be nil.

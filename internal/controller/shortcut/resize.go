@@ -84,19 +84,16 @@ func (r *runner) fitSlots(log *slog.Logger) {
 	}
 }
 
-// resize replaces the table of slots with an empty one, and keeps the old one if that fails.
-//
-// On each interface, the new program begins to see all packets before the old one is removed, and either forwards only a flow whose last
-// packet on the usual path it has seen leave. So no packet overtakes another. Both count in the same map.
+// resize replaces the table of slots with an empty one, and keeps the old one if that fails. All packets take the usual path
+// until each interface has the new table. The counters are a map of their own.
 func (r *runner) resize(bits int) error {
 	slots, err := newSlotTable(bits)
 	if err != nil {
 		return err
 	}
-	defer r.gate.invalidate() // a flow may have ended on an interface that had the other table
 	next := *r.tables
 	next.slots = slots
-	if err := r.filters.replace(newPrograms(&next), r.links.attached, r.gate.invalidate); err != nil {
+	if err := r.filters.replace(newPrograms(&next), r.links.attached, r.gate.suspend); err != nil {
 		slots.close()
 		return err
 	}

@@ -172,6 +172,42 @@ func TestResizingLosesNoPacketOrCount(t *testing.T) {
 	h.wantCounted(sent)
 }
 
+// The interfaces change their table one after another. A reset on one must still end the slot on the other.
+func TestResizingWhileAFlowChangesItsInterface(t *testing.T) {
+	h := newHost(t)
+	onEth := flowTo(vip4, 80, 1)
+	onBond := onEth.with(func(p *packet) { p.tap = "port0" })
+	missed := 0
+	h.whileResizing(minSlotBits+1, func() {
+		for _, ends := range [][2]packet{{onEth, onBond}, {onBond, onEth}} {
+			h.send(ends[0].withFlags(tcpSYN))
+			h.send(ends[0])
+			h.send(ends[1].withFlags(tcpRST))
+			if h.send(ends[0]).taken {
+				missed++
+			}
+		}
+	})
+	if missed > 0 {
+		t.Errorf("%d packets have taken the shortcut after a reset", missed)
+	}
+}
+
+func TestInvalidationDoesNotEndASuspension(t *testing.T) {
+	h, p := newHost(t), flowTo(vip4, 80, 1)
+	h.connect(p)
+	h.Shortcut.gate.suspend(true)
+	h.Shortcut.Invalidate()
+	if h.wantUsual("a packet during a suspension", p).server() == 0 {
+		t.Error("the packet is lost")
+	}
+	h.Shortcut.gate.suspend(false)
+	if h.send(p).taken {
+		t.Error("a slot of the suspension is valid")
+	}
+	h.warm(p)
+}
+
 // A packet that is still on the usual path must not be overtaken, whichever table has seen it.
 func TestResizingKeepsTheOrder(t *testing.T) {
 	p, f := newStepper(t), flowTo(vip4, 80, 1)
@@ -222,14 +258,11 @@ func TestFailedResizeKeepsTheTable(t *testing.T) {
 			filtertest.DropCapabilities(h.T)
 			return h.runner.resize(minSlotBits + 1)
 		},
-		"attached, but not running": func(h *host) error {
-			var during *tcfilter.Program
-			f := h.runner.filters
-			err := f.replace(programs{ignoresProbes, ignoresProbes}, h.runner.links.attached, func() { during = f.arriving })
-			if during != ignoresProbes {
-				h.Error("the old slots are not invalidated before their programs return")
-			}
-			return err
+		"the egress does not run": func(h *host) error {
+			return h.runner.filters.replace(programs{h.runner.filters.arriving, ignoresProbes}, h.runner.links.attached, h.runner.gate.suspend)
+		},
+		"the ingress does not run": func(h *host) error {
+			return h.runner.filters.replace(programs{ignoresProbes, h.runner.filters.leaving}, h.runner.links.attached, h.runner.gate.suspend)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
