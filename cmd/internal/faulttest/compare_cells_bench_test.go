@@ -80,15 +80,21 @@ var (
 	oneOfThree = victims{"one-of-3", 3, []int{2}}
 	allOfThree = victims{"all-of-3", 3, []int{0, 1, 2}}
 	onlyServer = victims{"only-server", 1, []int{0}}
-	activeHost = victims{"active", 2, []int{1}}
+	activeHost = victims{"active", 2, []int{activeServer}}
 	bothHosts  = victims{"both", 2, []int{0, 1}}
 )
+
+// activeServer is the index of the server on the active director, if directors are servers.
+const activeServer = 1
+
+// bystander returns the index of a server that is not on the active director.
+func (s *comparedSite) bystander() int { return 2 % s.poolSize() }
 
 // sweep returns all cells. The seed selects the sequences, and the lengths of the faults that need a whole site.
 func sweep(seed uint64) (cells []*cell) {
 	for i, s := range comparedSites {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
-		cells = slices.Concat(cells, s.singleFaults(rng), s.routineCells(), s.sequences(rng))
+		cells = slices.Concat(cells, s.singleFaults(rng), s.routineCells(), s.sequences(rng), s.workDuringFaults(rng))
 	}
 	return cells
 }
@@ -110,7 +116,7 @@ func (s *comparedSite) singleFaults(rng *rand.Rand) (cells []*cell) {
 	}
 	for _, d := range s.faults {
 		if d.scope == siteScope {
-			add(d.name, d, victims{servers: s.victims[0].servers})
+			add(d.name, d, victims{servers: s.poolSize()})
 			continue
 		}
 		for _, v := range s.victims {
@@ -128,7 +134,7 @@ func (s *comparedSite) routineCells() (cells []*cell) {
 		if d.brief {
 			work.length = 0
 		}
-		cells = append(cells, &cell{name: d.name, site: s, servers: s.victims[0].servers, steps: []step{work}, routine: true})
+		cells = append(cells, &cell{name: d.name, site: s, servers: s.poolSize(), steps: []step{work}, routine: true})
 	}
 	return cells
 }
@@ -150,9 +156,6 @@ const (
 
 // sequences returns each meaningful order of two faults. The seed selects the faults and their times.
 func (s *comparedSite) sequences(rng *rand.Rand) (cells []*cell) {
-	if s.victims[0].servers != 3 {
-		return nil
-	}
 	repairs := map[string][]string{
 		oneServer:  {overlapped, remains},
 		allServers: {repaired, partly},
@@ -175,34 +178,55 @@ func (s *comparedSite) sequences(rng *rand.Rand) (cells []*cell) {
 }
 
 func (s *comparedSite) sequence(rng *rand.Rand, first, repair, second string) *cell {
-	a, b := s.pickFault(rng, first, 2), s.pickFault(rng, second, 1)
-	pause := time.Duration(rng.Int64N(int64(15 * time.Second)))
+	a, b := s.pickFault(rng, first, s.bystander()), s.pickFault(rng, second, activeServer)
+	pause := pickPause(rng)
 	steps := []step{a}
 	switch repair {
 	case repaired:
 		b.at = 2*longFault + pause
 	case partly:
 		b.at = 2*longFault + pause
-		steps = []step{{a.disturbance, a.victims[:2], 0, longFault}, {a.disturbance, a.victims[2:], 0, forGood}}
+		others := slices.DeleteFunc(slices.Clone(a.victims), func(i int) bool { return i == s.bystander() })
+		steps = []step{{a.disturbance, others, 0, longFault}, {a.disturbance, []int{s.bystander()}, 0, forGood}}
 	case overlapped:
 		b.at = time.Second + pause
 	case remains:
 		b.at, steps[0].length = longFault+pause, forGood
 	}
 	name := fmt.Sprintf("sequence/%s-%s-%s/%s+%s", first, repair, second, a.name, b.name)
-	return &cell{name: name, site: s, servers: 3, steps: append(steps, b)}
+	return &cell{name: name, site: s, servers: s.poolSize(), steps: append(steps, b)}
+}
+
+func pickPause(rng *rand.Rand) time.Duration {
+	return time.Duration(rng.Int64N(int64(15 * time.Second)))
+}
+
+// workDuringFaults returns routine work that begins after a server has failed for good.
+func (s *comparedSite) workDuringFaults(rng *rand.Rand) (cells []*cell) {
+	for _, d := range s.workDuringFault {
+		fault := s.pickFault(rng, oneServer, s.bystander())
+		fault.length = forGood
+		work := step{disturbance: d, at: 5*time.Second + pickPause(rng)}
+		name := fmt.Sprintf("sequence/one-remains-work/%s+%s", fault.name, d.name)
+		cells = append(cells, &cell{name: name, site: s, servers: s.poolSize(), steps: []step{fault, work}})
+	}
+	return cells
 }
 
 // pickFault returns a step that leaves its subject unable to serve.
 func (s *comparedSite) pickFault(rng *rand.Rand, subject string, victim int) step {
+	choice := []*disturbance{portCloses, appHangs}
+	if s.kind == distributed {
+		choice = append(choice, containerStops)
+	}
 	switch subject {
 	case aDirector:
 		return step{disturbance: pick(rng, tableRows("holder-loses-power", "holder-cut-off", "holder-hangs")), length: longFault}
 	case allServers:
-		return step{pick(rng, []*disturbance{portCloses, appHangs}), allOfThree.indices, 0, longFault}
+		return step{pick(rng, choice), allOfThree.indices[:s.poolSize()], 0, longFault}
 	}
-	choice := []*disturbance{portCloses, appHangs}
-	if isDirector := victim < 2 && siteLayouts[s.kind].shared; !isDirector && (s.paged || s.hasExtraHosts()) {
+	isDirector := floats(s.kind) || victim < 2 && siteLayouts[s.kind].shared
+	if !isDirector && (s.paged || s.hasExtraHosts()) {
 		choice = append(choice, linkDrops, powerFails)
 	}
 	return step{pick(rng, choice), []int{victim}, 0, longFault}

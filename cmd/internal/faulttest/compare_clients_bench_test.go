@@ -298,7 +298,8 @@ func (v *visitors) checkServed() error {
 // wait returns the result once the clients have stopped, and their last requests have ended.
 func (v *visitors) wait() result {
 	v.running.Wait()
-	v.result[regression.ExecutedTwice] = float64(v.workload.executedTwice())
+	v.result[regression.RepeatedGets] = v.workload.repetitions(http.MethodGet)
+	v.result[regression.RepeatedPosts] = v.workload.repetitions(http.MethodPost)
 	for _, u := range v.users {
 		if u.split {
 			v.result[regression.WrongServer]++

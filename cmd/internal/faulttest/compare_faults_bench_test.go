@@ -130,23 +130,26 @@ func routineWork(name string, work func(*trialSite)) *disturbance {
 	}}
 }
 
-// distributorRoutine is the routine work on a distributor.
-var distributorRoutine = []*disturbance{
-	routineWork("reload", func(s *trialSite) { reloadDaemons(s.active) }),
-	routineWork("upgrade", func(s *trialSite) {
+// The routine work on a distributor.
+var (
+	distributorRoutine = []*disturbance{distributorReload, distributorUpgrade, routineWork("deployment", (*trialSite).deployBehindDistributor)}
+	distributorReload  = routineWork("reload", func(s *trialSite) { reloadDaemons(s.active) })
+	distributorUpgrade = routineWork("upgrade", func(s *trialSite) {
 		s.active.signal(syscall.SIGUSR2)
 		s.active.daemon = nil // its successor is no child of the test
 		s.t.Cleanup(func() { s.killDaemons(s.active) })
-	}),
-	routineWork("deployment", func(s *trialSite) {
-		for _, v := range s.workloads[0].servers {
-			s.active.insist("server", "drain", s.workloads[0].name, v.address())
-			time.Sleep(apptest.SlowWork)
-			resume := v.suspend()
-			time.Sleep(3 * time.Second)
-			resume()
-			s.active.insist("server", "undrain", s.workloads[0].name, v.address())
-			time.Sleep(5 * time.Second)
-		}
-	}),
+	})
+)
+
+func (s *trialSite) deployBehindDistributor() {
+	w := s.workloads[0]
+	for _, v := range w.servers {
+		s.active.insist("server", "drain", w.name, v.address())
+		time.Sleep(apptest.SlowWork)
+		resume := v.suspend()
+		time.Sleep(3 * time.Second)
+		resume()
+		s.active.insist("server", "undrain", w.name, v.address())
+		time.Sleep(5 * time.Second)
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -47,9 +49,18 @@ type alertmanager struct {
 	script string  // of the manual
 	sink   mapping // for the directors
 
-	mu     sync.Mutex      // guards alerts
-	alerts []time.Duration // the times of the notifications about firing alerts
+	mu     sync.Mutex // guards alerts
+	alerts []alert
 }
+
+// alert lasts from the notification that it fires to the one that it is resolved.
+type alert struct {
+	span
+	labels map[string]string
+}
+
+// stillFiring is the end of an alert that has not been resolved.
+const stillFiring = time.Duration(math.MaxInt64)
 
 // startAlertmanager runs it on the observer, for the script in monitoring.md in a directory. It returns nil if there is no such
 // script.
@@ -95,8 +106,14 @@ func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	a.c.log.logf("pager", "%+v (error: %v)", notification, err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	now := a.c.log.now()
+	for i, earlier := range a.alerts {
+		if maps.Equal(earlier.labels, notification.CommonLabels) {
+			a.alerts[i].end = min(earlier.end, now)
+		}
+	}
 	if notification.Status == "firing" {
-		a.alerts = append(a.alerts, a.c.log.now())
+		a.alerts = append(a.alerts, alert{span{now, stillFiring}, notification.CommonLabels})
 	}
 }
 
@@ -104,15 +121,25 @@ func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 func (a *alertmanager) measure(r result, w *workload, outages []span) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r[regression.SilentOutages], r[regression.FalseAlerts] = 0, 0
+	r[regression.SilentOutages], r[regression.BelittledOutages], r[regression.FalseAlerts] = 0, 0, 0
 	for _, outage := range outages {
-		concerns := func(at time.Duration) bool { return at >= outage.begin && at <= outage.begin+alertDeadline }
-		if outage.end-outage.begin >= pagedOutage && !slices.ContainsFunc(a.alerts, concerns) {
+		if outage.end-outage.begin < pagedOutage {
+			continue
+		}
+		deadline := outage.begin + alertDeadline
+		announces := func(x alert) bool { return x.begin >= outage.begin && x.begin <= deadline }
+		outlasts := func(x alert) bool {
+			return x.labels["severity"] == "critical" && x.begin <= max(deadline, outage.end) && x.end >= outage.end
+		}
+		if !slices.ContainsFunc(a.alerts, announces) {
 			r[regression.SilentOutages]++
 		}
+		if !slices.ContainsFunc(a.alerts, outlasts) {
+			r[regression.BelittledOutages]++
+		}
 	}
-	for _, at := range a.alerts {
-		if w.cell.routine || at < w.began {
+	for _, x := range a.alerts {
+		if w.cell.routine || x.begin < w.began {
 			r[regression.FalseAlerts]++
 		}
 	}

@@ -28,7 +28,10 @@ type comparedSite struct {
 
 	victims         []victims // the first has the pool for events of the whole site
 	faults, routine []*disturbance
+	workDuringFault []*disturbance // routine work that does not wait for a healthy site
 }
+
+func (s *comparedSite) poolSize() int { return s.victims[0].servers }
 
 // hasExtraHosts reports whether a server can have a host of its own, which needs no daemon.
 func (s *comparedSite) hasExtraHosts() bool { return s.kind == noAgents || s.kind == distributed }
@@ -39,17 +42,18 @@ var (
 	directorFaults = tableRows("holder-loses-power", "holder-cut-off", "holder-hangs", "holder-killed", "standby-cut-off",
 		"port-blocked-on-holder", "switch-fails")
 	directorRoutine = tableRows("rolling-upgrade", "promote", "maintenance", "holder-stops", "holder-pauses")
+	holderUpgrade   = []*disturbance{routineWork("holder-is-upgraded", func(s *trialSite) { s.upgrade(s.active) })}
 )
 
 var comparedSites = []*comparedSite{
 	{name: "quick-start", kind: quickStart, configure: (*trialSite).initQuickStart, paged: true,
 		victims: []victims{oneOfThree, allOfThree},
 		faults:  slices.Concat(checkedFaults, directorFaults, tableRows("agents-killed")),
-		routine: slices.Concat(directorRoutine, tableRows("deployment", "agents-restart-in-turn"))},
+		routine: slices.Concat(directorRoutine, tableRows("deployment", "agents-restart-in-turn")), workDuringFault: holderUpgrade},
 	{name: "no-agents", kind: noAgents, configure: (*trialSite).initWithoutAgents, paged: true,
 		victims: []victims{oneOfThree, allOfThree, onlyServer},
 		faults:  slices.Concat(checkedFaults, directorFaults),
-		routine: slices.Concat(directorRoutine, tableRows("deployment"))},
+		routine: slices.Concat(directorRoutine, tableRows("deployment")), workDuringFault: holderUpgrade},
 	{name: "persistence", kind: quickStart, configure: (*trialSite).initQuickStart, persistent: true,
 		victims: []victims{oneOfThree, allOfThree},
 		faults:  slices.Concat(checkedFaults, tableRows("holder-loses-power")),
@@ -57,7 +61,7 @@ var comparedSites = []*comparedSite{
 	{name: "floating-pair", kind: floatingPair, configure: (*trialSite).initFloatingPair, paged: true,
 		victims: []victims{activeHost, bothHosts},
 		faults:  slices.Concat([]*disturbance{portCloses, appHangs}, directorFaults),
-		routine: directorRoutine},
+		routine: directorRoutine, workDuringFault: holderUpgrade},
 	distributorSite(comparedSite{name: "distributor-http1", configure: func(s *trialSite) { s.writeDistributor("http") }}, healthFaults),
 	distributorSite(comparedSite{name: "distributor-h2c", configure: func(s *trialSite) { s.writeDistributor("h2c") }}, healthFaults),
 	distributorSite(comparedSite{name: "haproxy-http1", configure: func(s *trialSite) { s.importHAProxy("") }}, healthFaults),
@@ -69,6 +73,7 @@ var comparedSites = []*comparedSite{
 // distributorSite completes a site with the events of all distributors, and with the faults that only its checks notice.
 func distributorSite(s comparedSite, checked []*disturbance) *comparedSite {
 	s.kind, s.victims, s.routine = distributed, []victims{oneOfThree, onlyServer}, distributorRoutine
+	s.workDuringFault = []*disturbance{distributorReload, distributorUpgrade}
 	s.faults = append([]*disturbance{portCloses, appHangs, requestsFail, requestsDrop, requestsLag, workersDie, linkDrops, powerFails,
 		nameIsMissing, nameServerFails, nameServerHangs, containerStops, addressIsReused}, checked...)
 	return &s

@@ -25,9 +25,12 @@ type workload struct {
 	servers []*server
 	began   time.Duration // of the event, on the timeline
 
-	mu         sync.Mutex     // guards executions
-	executions map[string]int // by the query of the request
+	mu         sync.Mutex // guards executions
+	executions map[request]int
 }
+
+// request identifies a request of a workload.
+type request struct{ method, query string }
 
 // server is a real server of a workload. It belongs to the goroutine of the test.
 type server struct {
@@ -60,7 +63,7 @@ func extraHosts(cells []*cell) (n int) {
 }
 
 func (s *trialSite) newWorkload(index int, x *cell) *workload {
-	w := &workload{cell: x, index: index, name: fmt.Sprint("service", index), port: crowdPort + uint16(index), executions: map[string]int{}}
+	w := &workload{cell: x, index: index, name: fmt.Sprint("service", index), port: crowdPort + uint16(index), executions: map[request]int{}}
 	if index > 0 {
 		w.port += 10_000 // the ports that follow are the echo services of each host
 	}
@@ -80,14 +83,17 @@ func (s *trialSite) newWorkload(index int, x *cell) *workload {
 func (w *workload) countExecution(r *http.Request) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.executions[r.URL.RawQuery]++
+	w.executions[request{r.Method, r.URL.RawQuery}]++
 }
 
-func (w *workload) executedTwice() (n int) {
+// repetitions returns how often servers have executed a request that one of them had already begun.
+func (w *workload) repetitions(method string) (n float64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, count := range w.executions {
-		n += count - 1
+	for r, count := range w.executions {
+		if r.method == method {
+			n += float64(count - 1)
+		}
 	}
 	return n
 }

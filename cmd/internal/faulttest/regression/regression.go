@@ -10,19 +10,22 @@ type Measure string
 
 // The measures. Delays are in seconds; all others are counts.
 const (
-	FailedGets    Measure = "failed-gets"
-	FailedPosts   Measure = "failed-posts"
-	Broken        Measure = "broken"         // sessions and downloads that had worked
-	ErrorDelay    Measure = "error-delay"    // the longest wait of a request that has failed, or still waits at the end
-	DownloadDelay Measure = "download-delay" // the same for the next byte of a download
-	ExecutedTwice Measure = "executed-twice" // requests
-	WrongServer   Measure = "wrong-server"   // responses of another application, and persistent clients that use two servers at once
-	SilentOutages Measure = "silent-outages" // that raise no alert within a minute
-	FalseAlerts   Measure = "false-alerts"   // without a fault
+	FailedGets       Measure = "failed-gets"
+	FailedPosts      Measure = "failed-posts"
+	Broken           Measure = "broken"         // sessions and downloads that had worked
+	ErrorDelay       Measure = "error-delay"    // the longest wait of a request that has failed, or still waits at the end
+	DownloadDelay    Measure = "download-delay" // the same for the next byte of a download
+	RepeatedGets     Measure = "repeated-gets"  // further executions of a request
+	RepeatedPosts    Measure = "repeated-posts"
+	WrongServer      Measure = "wrong-server"      // responses of another application, and persistent clients that use two servers at once
+	SilentOutages    Measure = "silent-outages"    // that raise no alert within a minute
+	BelittledOutages Measure = "belittled-outages" // that have no critical alert, or one that ends before they do
+	FalseAlerts      Measure = "false-alerts"      // without a fault
 )
 
 // Measures lists all measures.
-var Measures = []Measure{FailedGets, FailedPosts, Broken, ErrorDelay, DownloadDelay, ExecutedTwice, WrongServer, SilentOutages, FalseAlerts}
+var Measures = []Measure{FailedGets, FailedPosts, Broken, ErrorDelay, DownloadDelay, RepeatedGets, RepeatedPosts, WrongServer,
+	SilentOutages, BelittledOutages, FalseAlerts}
 
 // isWorse reports whether a value exceeds the previous one by more than the phase of the clients explains.
 func (m Measure) isWorse(previous, current float64) bool {
