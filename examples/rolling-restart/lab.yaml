@@ -41,6 +41,8 @@ scenario:
     until:
       - connections: {probe: client/web, since: calm, min_ok: 50}
 
+  # Each drain gets unused client ports: in rare cases, Linux 7.2 sends a reused one to the drained server, which ignores it.
+  - run: {host: client, command: [sh, -c, echo 10000 14999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - within: 40s
     run: {host: d1, command: [drover, server, drain, web1, --wait, 30s]}
   - stop: [web1/http, web1/echo, web1/drover]
@@ -49,6 +51,7 @@ scenario:
   - start: web1/echo
   - run: {host: d1, command: [drover, server, undrain, web1]}
 
+  - run: {host: client, command: [sh, -c, echo 15000 19999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - within: 40s
     run: {host: d1, command: [drover, server, drain, web2, --wait, 30s]}
   - stop: [web2/http, web2/echo, web2/drover]
@@ -58,6 +61,7 @@ scenario:
   - run: {host: d1, command: [drover, server, undrain, web2]}
 
   # The same through a specification.
+  - run: {host: client, command: [sh, -c, echo 20000 24999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - run: {host: d1, command: [drover, apply, -f, without-web1.yaml]}
   - within: 40s
     until:
