@@ -46,6 +46,7 @@ finish() {
     [ "$result" = passed ] || overall=FAILED
   done
   print_row "$sources" $overall $total
+  grep -ls "using Debian's kernel instead" "$dir"/*.log | sed 's|.*/||; s|\.log$| ran on the real clock, because the virtual kernel is missing.|' || true
   echo "The output of each part is in $dir."
   [ $overall != passed ] || exit 0
   echo "The same command continues with the parts that have not passed."

@@ -10,6 +10,8 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
+const commitAll = "git add . && git -c user.name=t -c user.email=t@example.com -c commit.gpgsign=false commit -qm test"
+
 func TestReleaseCheckContinues(t *testing.T) {
 	script, err := filepath.Abs("release-check.sh")
 	if err != nil {
@@ -18,14 +20,13 @@ func TestReleaseCheckContinues(t *testing.T) {
 	dir := t.TempDir()
 	filetest.Write(t, dir+"/.gitignore", "/ran\n/results\n/b.sh\n/driver\n")
 	filetest.Write(t, dir+"/Makefile", "a c:\n\tprintf $@ >>ran\nb:\n\tprintf $@ >>ran; . ./b.sh\n")
-	const commit = "git add . && git -c user.name=t -c user.email=t@example.com -c commit.gpgsign=false commit -qm test"
 	for _, step := range []struct{ before, partB, ran, table string }{
-		{"git init -q && " + commit, "kill $(cat driver); sleep 600", "ab", "passed,interrupted,not run,FAILED"},
+		{"git init -q && " + commitAll, "kill $(cat driver); sleep 600", "ab", "passed,interrupted,not run,FAILED"},
 		{":", "false", "bc", "passed,FAILED,passed,FAILED"},
 		{":", `test -n "$CI" -a -z "$ROWS$FORMER"`, "b", "passed,passed,passed,passed"},
 		{":", "false", "", "passed,passed,passed,passed"},
 		{"echo >new", "true", "abc", "passed,passed,passed,passed"},
-		{commit, "echo >>new", "ab", "passed,not run,not run,FAILED"},
+		{commitAll, "echo >>new", "ab", "passed,not run,not run,FAILED"},
 	} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-ec", step.before+`; : >ran; echo $$ >driver; exec "$0" results a b c`, script)
 		filetest.Write(t, dir+"/b.sh", step.partB)
@@ -40,5 +41,23 @@ func TestReleaseCheckContinues(t *testing.T) {
 		if ran != step.ran || strings.Join(table, ",") != step.table || (err != nil) != strings.HasSuffix(step.table, "FAILED") {
 			t.Fatalf("want %+v; ran %q with the error %v:\n%s", step, ran, err, out)
 		}
+	}
+}
+
+func TestReleaseCheckNamesPartsOnTheRealClock(t *testing.T) {
+	script, err := filepath.Abs("release-check.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	warning := regexp.MustCompile(`echo "using Debian's kernel.*?"`).FindString(filetest.Read(t, "../soak.mk"))
+	filetest.Write(t, dir+"/.gitignore", "/results\n")
+	filetest.Write(t, dir+"/Makefile", "virtual:\n\ttrue\nreal:\n\t@"+warning+"\n")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "git init -q && "+commitAll+` && "$0" results virtual real`, script)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	named := regexp.MustCompile(`(?m)^(\S+) ran on the real clock`).FindAllStringSubmatch(string(out), -1)
+	if err != nil || len(named) != 1 || named[0][1] != "real" {
+		t.Errorf("got the error %v:\n%s", err, out)
 	}
 }
