@@ -178,7 +178,11 @@ func (s *comparedSite) sequences(rng *rand.Rand) (cells []*cell) {
 }
 
 func (s *comparedSite) sequence(rng *rand.Rand, first, repair, second string) *cell {
-	a, b := s.pickFault(rng, first, s.bystander()), s.pickFault(rng, second, activeServer)
+	secondVictim := activeServer
+	if first == aDirector { // whose server may have failed with it
+		secondVictim = s.bystander()
+	}
+	a, b := s.pickFault(rng, first, s.bystander()), s.pickFault(rng, second, secondVictim)
 	pause := pickPause(rng)
 	steps := []step{a}
 	switch repair {
@@ -225,7 +229,7 @@ func (s *comparedSite) pickFault(rng *rand.Rand, subject string, victim int) ste
 	case allServers:
 		return step{pick(rng, choice), allOfThree.indices[:s.poolSize()], 0, longFault}
 	}
-	isDirector := floats(s.kind) || victim < 2 && siteLayouts[s.kind].shared
+	isDirector := floats(s.kind) || (victim < 2 && siteLayouts[s.kind].shared)
 	if !isDirector && (s.paged || s.hasExtraHosts()) {
 		choice = append(choice, linkDrops, powerFails)
 	}

@@ -133,13 +133,25 @@ func routineWork(name string, work func(*trialSite)) *disturbance {
 // The routine work on a distributor.
 var (
 	distributorRoutine = []*disturbance{distributorReload, distributorUpgrade, routineWork("deployment", (*trialSite).deployBehindDistributor)}
-	distributorReload  = routineWork("reload", func(s *trialSite) { reloadDaemons(s.active) })
+	distributorReload  = routineWork("reload", (*trialSite).removeServerByReload)
 	distributorUpgrade = routineWork("upgrade", func(s *trialSite) {
 		s.active.signal(syscall.SIGUSR2)
 		s.active.daemon = nil // its successor is no child of the test
 		s.t.Cleanup(func() { s.killDaemons(s.active) })
 	})
 )
+
+// removeServerByReload ends with another application at the server's address, so that clients notice a reload without effect.
+func (s *trialSite) removeServerByReload() {
+	w := s.workloads[0]
+	v := w.servers[0]
+	v.removed = true
+	w.cell.site.configure(s)
+	reloadDaemons(s.active)
+	time.Sleep(apptest.SlowWork)
+	v.suspend()
+	s.reuseAddress(v)
+}
 
 func (s *trialSite) deployBehindDistributor() {
 	w := s.workloads[0]

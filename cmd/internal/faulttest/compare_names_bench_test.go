@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -18,12 +19,14 @@ const noResponse = -1
 // nameServer is like Docker's: it knows the servers by names without a dot, with a long TTL.
 type nameServer struct {
 	addresses map[string]netip.Addr
-	failures  sync.Map // response codes by name
+
+	mu       sync.Mutex       // guards failures
+	failures map[string][]int // response codes by name; the latest one applies
 }
 
 // startNameServer serves the names of all servers on the loopback address of a host, and makes it the resolver of the lab's kernel.
 func startNameServer(h *host, workloads []*workload) *nameServer {
-	n := &nameServer{addresses: map[string]netip.Addr{}}
+	n := &nameServer{addresses: map[string]netip.Addr{}, failures: map[string][]int{}}
 	for _, w := range workloads {
 		for _, v := range w.servers {
 			n.addresses[v.name] = v.host.address
@@ -46,8 +49,24 @@ func startNameServer(h *host, workloads []*workload) *nameServer {
 
 // fail responds to the queries for a name with a code until the repair.
 func (n *nameServer) fail(name string, code int) (repair func()) {
-	n.failures.Store(name, code)
-	return func() { n.failures.Delete(name) }
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.failures[name] = append(n.failures[name], code)
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		i := slices.Index(n.failures[name], code)
+		n.failures[name] = slices.Delete(n.failures[name], i, i+1)
+	}
+}
+
+func (n *nameServer) codeFor(name string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if codes := n.failures[name]; len(codes) > 0 {
+		return codes[len(codes)-1]
+	}
+	return dns.RcodeSuccess
 }
 
 func (n *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
@@ -55,11 +74,11 @@ func (n *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	response.RecursionAvailable = true
 	name := strings.TrimSuffix(question.Name, ".")
 	address, known := n.addresses[name]
-	switch code, fails := n.failures.Load(name); {
+	switch code := n.codeFor(name); {
 	case code == noResponse:
 		return
-	case fails:
-		response.Rcode = code.(int)
+	case code != dns.RcodeSuccess:
+		response.Rcode = code
 	case !known:
 		response.Rcode = dns.RcodeNameError
 	case question.Qtype == dns.TypeA:

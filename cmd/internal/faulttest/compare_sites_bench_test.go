@@ -41,8 +41,9 @@ var (
 	checkedFaults  = []*disturbance{portCloses, appHangs, pageFails, pageIsSlow, appFails, linkDrops, powerFails}
 	directorFaults = tableRows("holder-loses-power", "holder-cut-off", "holder-hangs", "holder-killed", "standby-cut-off",
 		"port-blocked-on-holder", "switch-fails")
-	directorRoutine = tableRows("rolling-upgrade", "promote", "maintenance", "holder-stops", "holder-pauses")
-	holderUpgrade   = []*disturbance{routineWork("holder-is-upgraded", func(s *trialSite) { s.upgrade(s.active) })}
+	directorRoutine = append(tableRows("rolling-upgrade", "promote", "maintenance", "holder-stops", "holder-pauses"),
+		routineWork("reload", func(s *trialSite) { reloadDaemons(s.directors()...) }))
+	holderUpgrade = []*disturbance{routineWork("holder-is-upgraded", func(s *trialSite) { s.upgrade(s.active) })}
 )
 
 var comparedSites = []*comparedSite{
@@ -186,7 +187,7 @@ func (s *trialSite) writeDistributor(protocol string) {
 	var listeners, pools, routes []mapping
 	for _, w := range s.workloads {
 		var servers []string
-		for _, v := range w.servers {
+		for _, v := range w.listed() {
 			servers = append(servers, v.address())
 		}
 		listeners = append(listeners, mapping{"address": "0.0.0.0", "port": w.port})
@@ -200,7 +201,7 @@ func (s *trialSite) importNginx(pass string) {
 	text := "events {}\nhttp {\n"
 	for _, w := range s.workloads {
 		text += fmt.Sprintf("upstream %s {\n", w.name)
-		for _, v := range w.servers {
+		for _, v := range w.listed() {
 			text += fmt.Sprintf("  server %s;\n", v.address())
 		}
 		text += fmt.Sprintf("}\nserver { listen %d; location / { %s://%s; } }\n", w.port, pass, w.name)
@@ -213,7 +214,7 @@ func (s *trialSite) importHAProxy(serverOptions string) {
 		"defaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n  option httpchk GET /\n"
 	for _, w := range s.workloads {
 		text += fmt.Sprintf("listen %s\n  bind :%d\n", w.name, w.port)
-		for _, v := range w.servers {
+		for _, v := range w.listed() {
 			text += fmt.Sprintf("  server %s %s check resolvers dns %s\n", v.name, v.address(), serverOptions)
 		}
 	}
@@ -232,5 +233,5 @@ func (s *trialSite) installDistributor(text string) {
 		maps.Copy(settings, given)
 	}
 	file["distributor"] = settings
-	filetest.Write(s.t, h.path("etc/distributor.yaml"), s.format(file))
+	filetest.Replace(s.t, h.path("etc/distributor.yaml"), s.format(file))
 }

@@ -40,6 +40,7 @@ type server struct {
 	byName bool // the files have its name instead of the host's address
 	app    *apptest.Server
 
+	removed     bool // from the distributor's file
 	hostRunning bool // the host has started its applications
 	suspensions int  // the faults that keep it stopped
 	listening   bool
@@ -100,6 +101,11 @@ func (w *workload) repetitions(method string) (n float64) {
 
 func (w *workload) hasServer(name string) bool {
 	return slices.ContainsFunc(w.servers, func(v *server) bool { return v.name == name })
+}
+
+// listed returns the servers that belong in a distributor's file.
+func (w *workload) listed() []*server {
+	return slices.DeleteFunc(slices.Clone(w.servers), func(v *server) bool { return v.removed })
 }
 
 // address returns the server as a distributor's file lists it.
