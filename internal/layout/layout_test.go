@@ -97,6 +97,7 @@ var rules = []struct {
 	{"internal/admin", nil, "a leaf: the contract between daemons and their operators"},
 	{"internal/access", []string{"internal/certfile", "internal/plaintext"}, "users, their files and the audit trail; independent of daemons"},
 	{"internal/webdriver", []string{"internal/nettest"}, "controls a browser in tests"},
+	{"internal/tools", []string{"internal/tools/newlines"}, "programs for the Makefile; independent of the product"},
 	{"internal/gossip", []string{"internal/gossip", "cluster", "tickets", "internal/admin", "internal/plaintext", "internal/version",
 		"internal/host/linkwatch"},
 		"messages between nodes; independent of directors, agents and distributors"},
