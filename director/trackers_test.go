@@ -143,3 +143,27 @@ func TestRequestsFollowTheRanking(t *testing.T) {
 		}
 	})
 }
+
+// Even without a rival, a director waits after a change of its role, and after its last request.
+func TestRequestsWaitAfterAChangeOrARequest(t *testing.T) {
+	withPeer(t, func(t *testing.T, d *Director, _ func(gossip.Director), _ func()) {
+		noRivals := func(_, _ string) []candidate { return nil }
+		p := preference{group: "default", preferenceOptions: preferenceOptions{name: "d1", roles: d.Roles, candidates: noRivals}}
+		if p.due("d3") {
+			t.Error("a request is due just after the role has changed")
+		}
+		time.Sleep(claimDelay)
+		p.since = time.Now()
+		if !p.due("d3") {
+			t.Error("the only candidate waits for others")
+		}
+		p.requested, p.pause = time.Now(), time.Second
+		if p.due("d3") {
+			t.Error("a request is due during the pause after the last one")
+		}
+		time.Sleep(p.pause)
+		if !p.due("d3") {
+			t.Error("no request is due after the pause")
+		}
+	})
+}
