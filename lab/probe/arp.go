@@ -23,7 +23,8 @@ import (
 //
 // Replies are not numbered. A reply that the kernel receives within d of a request counts as the reply to it, assuming that the network
 // delay is less than d. If the next request is late on a busy host, a later reply may belong to the host's own neighbour discovery. It
-// counts like any other claim, and the address may have moved in the meantime.
+// counts like any other claim, and the address may have moved in the meantime. So does a reply to another MAC address, which a switch
+// floods if it does not know that address, as when an agent tests its own host.
 func Claimants(ctx context.Context, w *Writer, addr netip.Addr, d time.Duration) error {
 	link, source, err := linkOf(addr)
 	if err != nil {
@@ -80,7 +81,8 @@ func Claimants(ctx context.Context, w *Writer, addr netip.Addr, d time.Duration)
 				e.MACs = append(e.MACs, m)
 			}
 			late := received(oob[:oobn]).Sub(asked)
-			if m := c.MAC.String(); c.Kind == frame.Answer && late >= 0 && late <= interval && !slices.Contains(e.Answered, m) {
+			isOurs, isInTime := c.Kind == frame.Answer && c.To == mac, late >= 0 && late <= interval
+			if m := c.MAC.String(); isOurs && isInTime && !slices.Contains(e.Answered, m) {
 				e.Answered = append(e.Answered, m)
 			}
 		}
