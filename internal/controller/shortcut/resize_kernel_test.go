@@ -278,6 +278,23 @@ func TestFailedResizeKeepsTheTable(t *testing.T) {
 	}
 }
 
+// Otherwise a flow could keep its slot in one table, although its reset has only passed the program of the other.
+func TestShortcutIsSuspendedUntilAFailedResizeIsUndone(t *testing.T) {
+	h := newHost(t)
+	filters, old := h.runner.filters, h.runner.filters.programs
+	ignoresProbes := tcfilter.NewProgram(func(w *tcfilter.Writer) asm.Instructions { return w.End(tcfilter.Continue) })
+	var calls []bool
+	err := filters.replace(programs{ignoresProbes, old.leaving}, h.runner.links.attached, func(suspended bool) {
+		calls = append(calls, suspended)
+		if filters.programs != old || len(filters.failed) > 0 {
+			t.Errorf("suspend(%t) is called while not all interfaces have the old programs: %v", suspended, filters.failed)
+		}
+	})
+	if err == nil || !slices.Equal(calls, []bool{true, false}) {
+		t.Errorf("got the error %v and the calls %v, want an error, a suspension and its end", err, calls)
+	}
+}
+
 func TestFailedResizeIsLoggedOnceAndRepeatedLater(t *testing.T) {
 	h := newHost(t)
 	h.runner.sizer.memory = func() int64 { return 1 << 40 }
