@@ -4,9 +4,9 @@
 //
 //	terms [FLAG...] [DIRECTORY | FILE | FILE:FUNCTION,FUNCTION...]...
 //
-// A term is an operand of && or ||, or the whole condition of an if or a case. A disabled operand of && is true, and any other disabled
-// term is false. The tests of a package are compiled once, with a switch for each term, and the tree is not changed. They run with -short
-// and without build tags.
+// A term is an operand of && or ||, or the whole condition of an if, or of a case in a switch without a tag. A disabled operand of && is
+// true, and any other disabled term is false; its calls still run. The tests of a package are compiled once, with a switch for each term,
+// and the tree is not changed. They run with -short and without build tags.
 //
 // The exit status is 1 if a term survives that is not in the list of survivors, or if that list is out of date.
 package main

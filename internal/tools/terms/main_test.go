@@ -113,13 +113,15 @@ func Spin(n int) {
 	for {
 		if n == 0 { return }
 	}
-}`
+}
+func Count(add func() bool) { if add() { println() } }`
 
 // TestFlaky fails in its second run, which is the first one without a term. TestBroken always fails.
 const exampleTests = `package p
 import ("os"; "testing")
 func TestTested(t *testing.T) { if Tested(false, true) { t.Fail() } }
 func TestSpin(t *testing.T) { Spin(0) }
+func TestCount(t *testing.T) { n := 0; Count(func() bool { n++; return true }); if n != 1 { t.Fail() } }
 func TestBroken(t *testing.T) { Tested(true, false); t.Fail() }
 func TestFlaky(t *testing.T) {
 	Flaky(true, false)
@@ -150,7 +152,8 @@ func TestRun(t *testing.T) {
 	}
 	check("p", false, "TestBroken is ignored", "list:2: TestTested catches this term", "list:3: there is no such term",
 		"SURVIVED, line 2: p/p.go Tested: b\n", "SURVIVED, line 3: p/p.go Flaky: c\n", "listed, line 3: p/p.go Flaky: d\n",
-		"caught by TestSpin, line 6: p/p.go Spin: n == 0\n", "5 terms: 2 caught, 1 listed, 2 survived")
+		"caught by TestSpin, line 6: p/p.go Spin: n == 0\n", "SURVIVED, line 9: p/p.go Count: add()\n",
+		"6 terms: 2 caught, 1 listed, 3 survived")
 	write(t, map[string]string{"list": "p/p.go Tested: b\n  a reason\n"})
 	check("p/p.go:Tested", true)
 	write(t, map[string]string{"list": "p/p.go Tested: a\np/p.go Tested: b\n  a reason\n"})

@@ -28,6 +28,8 @@ const (
 	firstRunTime = 2 * time.Minute
 	// firstBatchCost limits the cost of the tests that share the first process for a term. Each later process may cost four times as much.
 	firstBatchCost = 20 * time.Millisecond
+	// maxKiB limits the memory of a process, in which a loop that has lost its exit may allocate.
+	maxKiB = 2 << 20
 )
 
 // test is a test function, with the result of its run on the intact package.
@@ -120,7 +122,7 @@ func (s *suite) measure(ctx context.Context, t *test) {
 	}
 	t.time, t.cpu, t.affected = time.Since(began), cpu, make(map[int]bool)
 	for field := range strings.FieldsSeq(string(indexes)) {
-		i, _ := strconv.Atoi(field) // termHasValue has written it
+		i, _ := strconv.Atoi(field) // termValue has written it
 		t.affected[i] = true
 	}
 }
@@ -178,7 +180,7 @@ func (s *suite) failures(ctx context.Context, tests []*test, term int) []*test {
 func (s *suite) execute(ctx context.Context, limit, cpuLimit time.Duration, env []string, args ...string) (string, time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	script := fmt.Sprintf(`ulimit -t %.0f && exec "$0" -test.short -test.parallel 16 "$@"`, cpuLimit.Seconds())
+	script := fmt.Sprintf(`ulimit -t %.0f && ulimit -d %d && exec "$0" -test.short -test.parallel 16 "$@"`, cpuLimit.Seconds(), maxKiB)
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", script, s.program}, args...)...)
 	cmd.Dir, cmd.WaitDelay = s.dir, time.Second
 	cmd.Env = slices.Concat(os.Environ(), env, []string{"TMPDIR=" + s.scratch}) // a test that crashes leaves its files

@@ -12,7 +12,8 @@ import (
 )
 
 // switches is the file that is added to a package. DROVER_TERM is the index of the disabled term. The file DROVER_TERM_LOG gets the index
-// of each term that has had another value than the one that disables it: other terms cannot affect the tests of that process.
+// of each term that has had another value than the one that disables it. Other terms cannot affect the tests of that process, because a
+// disabled term is still evaluated.
 const switches = `package %s
 
 import (
@@ -27,9 +28,10 @@ var (
 	termLogged [%d]termatomic.Bool
 )
 
-func termIsOff(i int) bool { return i == termIndex && termIndexErr == nil }
-
-func termHasValue[T ~bool](i int, disabled bool, value T) bool {
+func termValue[T ~bool](i int, disabled bool, value T) bool {
+	if i == termIndex && termIndexErr == nil {
+		return disabled
+	}
 	if termLog != nil && bool(value) != disabled && !termLogged[i].Swap(true) {
 		termLog.WriteString(termstrconv.Itoa(i) + "\n")
 	}
@@ -78,12 +80,8 @@ func insertSwitches(source []byte, file string, terms []*term) []byte {
 		if t.file != file {
 			continue
 		}
-		guard := "(!termIsOff(%d) && "
-		if t.disabled {
-			guard = "(termIsOff(%d) || "
-		}
-		before := fmt.Sprintf(guard+"termHasValue(%[1]d, %t, ", i, t.disabled)
-		insertions = append(insertions, insertion{t.start, before}, insertion{t.end, "))"})
+		before := fmt.Sprintf(" termValue(%d, %t, ", i, t.disabled)
+		insertions = append(insertions, insertion{t.start, before}, insertion{t.end, ")"})
 	}
 	slices.SortStableFunc(insertions, func(a, b insertion) int { return a.offset - b.offset })
 	for _, in := range slices.Backward(insertions) {
