@@ -131,10 +131,11 @@ func (a *alertmanager) measure(r result, w *workload, outages []span) {
 		outlasts := func(x alert) bool {
 			return x.labels["severity"] == "critical" && x.begin <= max(deadline, outage.end) && x.end >= outage.end
 		}
-		if !slices.ContainsFunc(a.alerts, announces) {
+		isSilent := !slices.ContainsFunc(a.alerts, announces)
+		if isSilent {
 			r[regression.SilentOutages]++
 		}
-		if !slices.ContainsFunc(a.alerts, outlasts) {
+		if isSilent || !slices.ContainsFunc(a.alerts, outlasts) { // an alert that was never resolved outlasts every later outage
 			r[regression.BelittledOutages]++
 		}
 	}

@@ -19,7 +19,7 @@ const (
 	RepeatedPosts    Measure = "repeated-posts"
 	WrongServer      Measure = "wrong-server"      // responses of another application, and persistent clients that use two servers at once
 	SilentOutages    Measure = "silent-outages"    // that raise no alert within a minute
-	BelittledOutages Measure = "belittled-outages" // that have no critical alert, or one that ends before they do
+	BelittledOutages Measure = "belittled-outages" // that are silent, or have no critical alert until their end
 	FalseAlerts      Measure = "false-alerts"      // without a fault
 )
 
