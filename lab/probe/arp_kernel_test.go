@@ -33,7 +33,7 @@ func TestReplyToAnotherHostIsOnlyAClaim(t *testing.T) {
 	t.Cleanup(world.Close)
 	address := netip.MustParseAddr("10.0.0.2")
 	holder, other := world.Machine("holder").MACs[0].String(), world.Machine("other").MACs[0].String()
-	replyToAStranger(t, world.Machine("other"), address)
+	replyToUnknownHost(t, world.Machine("other"), address)
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -47,7 +47,7 @@ func TestReplyToAnotherHostIsOnlyAClaim(t *testing.T) {
 	seen := 0
 	err = ReadEvents(events, func(e Event) {
 		if slices.Contains(e.Answered, other) {
-			t.Errorf("the reply to a stranger counts as an answer: %v", e.Answered)
+			t.Errorf("the reply to an unknown host counts as an answer: %v", e.Answered)
 		}
 		if slices.Contains(e.Answered, holder) && slices.Contains(e.MACs, other) {
 			seen++
@@ -61,8 +61,8 @@ func TestReplyToAnotherHostIsOnlyAClaim(t *testing.T) {
 	}
 }
 
-// replyToAStranger follows each ARP packet that m receives with a reply for address, to a MAC address that no host has.
-func replyToAStranger(t *testing.T, m *topology.Machine, address netip.Addr) {
+// replyToUnknownHost follows each ARP packet that m receives with a reply for address, to a MAC address that no host has.
+func replyToUnknownHost(t *testing.T, m *topology.Machine, address netip.Addr) {
 	var conn *packet.Conn
 	err := m.Do(func() error {
 		link, err := net.InterfaceByName("eth0")
@@ -74,16 +74,16 @@ func replyToAStranger(t *testing.T, m *topology.Machine, address netip.Addr) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger := frame.MAC{0x02, 0xff, 0, 0, 0, 1}
+	unknown := frame.MAC{0x02, 0xff, 0, 0, 0, 1}
 	reply := frame.ARP{Op: frame.OpReply, SenderMAC: frame.MAC(m.MACs[0]), SenderIP: address,
-		TargetMAC: stranger, TargetIP: netip.IPv4Unspecified()}
+		TargetMAC: unknown, TargetIP: netip.IPv4Unspecified()}
 	runtest.Start(t, func(ctx context.Context) {
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
 		for {
 			if _, _, err := conn.ReadFrom(make([]byte, 128)); err != nil {
 				return
 			}
-			_, _ = conn.WriteTo(reply.Append(nil), &packet.Addr{HardwareAddr: stranger[:]}) // the test fails if no reply arrives
+			_, _ = conn.WriteTo(reply.Append(nil), &packet.Addr{HardwareAddr: unknown[:]}) // the test fails if no reply arrives
 		}
 	})
 }
