@@ -239,7 +239,7 @@ func (c *pathCheck) whyUnreachable(own *echo.Result) (cause, fix string) {
 	answered, unanswered, cutOff := c.standbyEchoes(own)
 	ownGateway := c.lost(gateway)
 	switch {
-	case c.servedByOthers(own.Target), c.route(own.VIP.Addr()) == gossip.RouteWithdrawn:
+	case c.servedByOthers(own.Target), c.steppedBack(own.VIP.Addr()), c.route(own.VIP.Addr()) == gossip.RouteWithdrawn:
 	case len(own.AnsweredBy) > 0:
 		return fmt.Sprintf("echoes that %s sends to it through gateway %s are reset by %s instead", c.name, own.Gateway, own.AnsweredBy[0]),
 			fmt.Sprintf("check whether %s has the VIP or rejects packets for it, and the gateway's ARP entry or route", own.AnsweredBy[0])

@@ -192,6 +192,18 @@ func TestAnycastIsUnreachableIfNoEchoReturns(t *testing.T) {
 	m.expect("", 0) // the gateway is not at fault
 }
 
+// The router sends the echo of a director in maintenance to another one, and may do the same with the echoes of all others.
+func TestEchoOfADirectorThatHasSteppedBackProvesNothing(t *testing.T) {
+	demoted := &gossip.Routing{Demoted: []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: gossip.RouteLeaving}}}}
+	m := newSimulation(t, threeServers)
+	m.index.anycast[vip] = true
+	m.routing = map[string]*gossip.Routing{"d1": demoted, "d2": {}}
+	m.setEchoes("gateway=ok to=lost", "gateway=ok to=unverified")
+	m.expect("", 0)
+	m.routing["d2"] = demoted // no director is better, so this one should get clients
+	m.expect("critical vip_unreachable", 3)
+}
+
 func TestSuccessorKnowsThatTheGatewayReturnsNothing(t *testing.T) {
 	const nothing, agent = "gateway=lost to=lost", "from=lost"
 	old, m := newSimulation(t, threeServers), newSimulation(t, threeServers)
