@@ -87,7 +87,7 @@ func (r *report) add(terms []*term, catches []string) {
 func (r *report) finish() (passed bool) {
 	fmt.Fprintf(r.out, "%d terms: %d caught, %d listed, %d survived\n", r.caught+r.excused+r.survived, r.caught, r.excused, r.survived)
 	if r.survived > 0 {
-		fmt.Fprintf(r.out, "Test each survivor. If it changes nothing, copy it to %s with the reason, or delete it but keep its effects.\n", r.file)
+		fmt.Fprintf(r.out, "Test each survivor. If it changes nothing, list it in %s with the reason, or delete it but keep its calls.\n", r.file)
 	}
 	return r.survived+r.stale == 0
 }
