@@ -22,10 +22,16 @@ func (t trial) values() (documents []string) {
 	return documents
 }
 
+// withoutEffect lists the keys that cannot be lost.
+var withoutEffect = []string{
+	"services.health.sorry_server.name", // documented as unused
+	"pools.checks.path",                 // its only value is the default
+}
+
 // drover save prints the result of [spec.Spec.Format] for a director whose own file has the services, and commands write new services and
 // real servers in that form.
 func TestEveryKeySurvivesSave(t *testing.T) {
-	eachKey(t, false, func(t trial) {
+	eachKey(t, true, func(t trial) {
 		if t.file.Kind != "specification" {
 			return
 		}
@@ -43,7 +49,7 @@ func TestEveryKeySurvivesSave(t *testing.T) {
 			}
 			hasEffect = hasEffect || !reflect.DeepEqual(before, without)
 		}
-		if !hasEffect && t.key.path != "services.health.sorry_server.name" { // documented as unused
+		if !hasEffect && !slices.Contains(withoutEffect, t.key.path) {
 			t.Error("the example has no effect, so it cannot show that the key is lost")
 		}
 	})
