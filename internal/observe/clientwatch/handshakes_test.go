@@ -334,7 +334,7 @@ func TestAlarmEndsWhenAnotherDirectorGetsTheClients(t *testing.T) {
 	for a := range m.held {
 		m.index.anycast[a] = true
 	}
-	m.routing = map[string]*gossip.Routing{"d1": {Behind: "it reaches no real server"}, "d2": {}}
+	m.routing = map[string]*gossip.Routing{"d1": {Behind: "it reaches no real server"}, "d2": {VIPs: []netip.Addr{vip}}}
 	m.expect("", 1)
 	m.expect(clientsFail, 10, failing) // the router ignores the preference
 }

@@ -14,6 +14,7 @@ type index struct {
 	spec    *spec.Spec
 	byVIP   map[netip.Addr][]*spec.Service
 	anycast map[netip.Addr]bool // has all VIPs
+	byBGP   map[netip.Addr]bool // the same; other anycast VIPs are announced by other programs
 	// marked is set if a service has a firewall mark of the user, so that its addresses and ports are unknown.
 	marked bool
 	// hashes is set if a scheduler can make a cluster set net.ipv4.vs.sloppy_tcp.
@@ -28,9 +29,10 @@ type index struct {
 
 func newIndex(s *spec.Spec) *index {
 	x := &index{spec: s, byVIP: make(map[netip.Addr][]*spec.Service), anycast: make(map[netip.Addr]bool),
-		limited: make(map[ipvs.Key]*spec.Service)}
+		byBGP: make(map[netip.Addr]bool), limited: make(map[ipvs.Key]*spec.Service)}
 	for i := range s.VIPs {
 		x.anycast[s.VIPs[i].Prefix.Addr()] = s.VIPs[i].IsAnycast()
+		x.byBGP[s.VIPs[i].Prefix.Addr()] = s.VIPs[i].Announce == spec.ByBGP
 	}
 	for i := range s.Services {
 		svc := &s.Services[i]

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
+	"github.com/drover-lb/drover/speaker"
 )
 
 var (
@@ -194,14 +195,32 @@ func TestAnycastIsUnreachableIfNoEchoReturns(t *testing.T) {
 
 // The router sends the echo of a director in maintenance to another one, and may do the same with the echoes of all others.
 func TestEchoOfADirectorThatHasSteppedBackProvesNothing(t *testing.T) {
-	demoted := &gossip.Routing{Demoted: []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: gossip.RouteLeaving}}}}
-	m := newSimulation(t, threeServers)
-	m.index.anycast[vip] = true
-	m.routing = map[string]*gossip.Routing{"d1": demoted, "d2": {}}
-	m.setEchoes("gateway=ok to=lost", "gateway=ok to=unverified")
-	m.expect("", 0)
-	m.routing["d2"] = demoted // no director is better, so this one should get clients
-	m.expect("critical vip_unreachable", 3)
+	const unreachable = "critical vip_unreachable"
+	router, vips := netip.MustParseAddr("10.0.0.1"), []netip.Addr{vip}
+	up, down := []gossip.Router{{Address: router, State: speaker.Established}}, []gossip.Router{{Address: router, State: "active"}}
+	leaving := []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: gossip.RouteLeaving}}}
+	for name, c := range map[string]struct {
+		other gossip.Routing
+		byBGP bool
+		want  string
+	}{
+		"another director advertises the VIP": {gossip.Routing{VIPs: vips, Routers: up}, true, ""},
+		"its own routing daemon does":         {gossip.Routing{VIPs: vips}, false, ""},
+		"it has stepped back, too":            {gossip.Routing{VIPs: vips, Routers: up, Demoted: leaving}, true, unreachable},
+		"its session is down":                 {gossip.Routing{VIPs: vips, Routers: down}, true, unreachable},
+		"it only advertises other VIPs":       {gossip.Routing{Routers: up}, true, unreachable},
+		"it does not serve the VIP":           {gossip.Routing{}, false, unreachable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newSimulation(t, threeServers)
+			m.index.anycast[vip], m.index.byBGP[vip] = true, c.byBGP
+			m.routing = map[string]*gossip.Routing{"d1": {VIPs: vips, Routers: up, Demoted: leaving}, "d2": &c.other}
+			m.setEchoes("gateway=ok to=lost", "gateway=ok to=unverified")
+			if got := m.run(10); got[len(got)-1] != c.want {
+				t.Errorf("got %q, want %q at the end", got, c.want)
+			}
+		})
+	}
 }
 
 func TestSuccessorKnowsThatTheGatewayReturnsNothing(t *testing.T) {
