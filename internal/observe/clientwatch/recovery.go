@@ -76,7 +76,8 @@ func (m *Monitor) shareServed(now time.Time) {
 // Recovery is the evidence that clients are served. The absence of a problem is none, because alarms need earlier clients or echoes.
 type Recovery struct {
 	Served []Served
-	// Reachable has the VIPs to which an echo passes the gateway, and Replying those from which one does. No node has lost one.
+	// Reachable has the VIPs to which an echo passes the gateway, and Replying those from which one does. No node has lost one, unless the
+	// same echo to an anycast VIP returns at another director.
 	Reachable, Replying map[netip.Addr]bool
 }
 
@@ -104,19 +105,21 @@ func ReadRecovery(n *cluster.Node) Recovery {
 
 func recoveryOf(served []Served, results []echo.Result) Recovery {
 	r := Recovery{Served: served, Reachable: make(map[netip.Addr]bool), Replying: make(map[netip.Addr]bool)}
+	returned := make(map[echo.Target]bool) // at a director that serves the VIP
 	for i := range results {
 		x := &results[i]
 		switch vip := x.VIP.Addr(); {
 		case x.State != echo.OK || x.Mirrored:
 		case x.Kind == echo.ToVIP: // agents only report the echoes from a VIP that they have lost
-			r.Reachable[vip], r.Replying[vip] = true, true
+			r.Reachable[vip], r.Replying[vip], returned[x.Target] = true, true, true
 		case x.Kind == echo.FromVIP:
 			r.Replying[vip] = true
 		}
 	}
 	for i := range results {
 		x := &results[i]
-		if x.Kind == echo.ToVIP && x.State == echo.Lost {
+		servedByOthers := !x.Mirrored && returned[x.Target] // the router may send this anycast echo to a director that does not answer
+		if x.Kind == echo.ToVIP && x.State == echo.Lost && !servedByOthers {
 			delete(r.Reachable, x.VIP.Addr())
 		} else if x.Kind == echo.FromVIP && x.State != echo.OK {
 			delete(r.Replying, x.VIP.Addr())

@@ -49,7 +49,8 @@ func TestEchoesAsEvidence(t *testing.T) {
 	result := func(kind echo.Kind, state echo.State, mirrored bool) echo.Result {
 		return echo.Result{Target: echo.Target{Kind: kind, VIP: at}, State: state, Mirrored: mirrored}
 	}
-	arrives := result(echo.ToVIP, echo.OK, false)
+	arrives, lostAtOtherPort := result(echo.ToVIP, echo.OK, false), result(echo.ToVIP, echo.Lost, false)
+	lostAtOtherPort.VIP = netip.AddrPortFrom(at.Addr(), 443)
 	for name, c := range map[string]struct {
 		results             []echo.Result
 		reachable, replying bool
@@ -58,6 +59,8 @@ func TestEchoesAsEvidence(t *testing.T) {
 		"returns":              {[]echo.Result{arrives}, true, true},
 		"only at a standby":    {[]echo.Result{result(echo.ToVIP, echo.OK, true)}, false, false},
 		"lost at a standby":    {[]echo.Result{arrives, result(echo.ToVIP, echo.Lost, true)}, false, true},
+		"anycast, one is lost": {[]echo.Result{arrives, result(echo.ToVIP, echo.Lost, false)}, true, true},
+		"another port is lost": {[]echo.Result{arrives, lostAtOtherPort}, false, true},
 		"replies never return": {[]echo.Result{arrives, result(echo.FromVIP, echo.Unverified, false)}, true, false},
 		"replies return":       {[]echo.Result{result(echo.FromVIP, echo.OK, false)}, false, true},
 	} {
