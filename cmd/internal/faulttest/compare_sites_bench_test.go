@@ -43,7 +43,8 @@ var (
 		"port-blocked-on-holder", "switch-fails")
 	directorRoutine = append(tableRows("rolling-upgrade", "promote", "maintenance", "holder-stops", "holder-pauses"),
 		routineWork("reload", func(s *trialSite) { reloadDaemons(s.directors()...) }))
-	holderUpgrade = []*disturbance{routineWork("holder-is-upgraded", func(s *trialSite) { s.upgrade(s.active) })}
+	// If the failed server has the third vote, the right result is a refusal.
+	holderUpgrade = []*disturbance{routineWork("holder-is-upgraded", func(s *trialSite) { s.upgradeUnlessRefused(s.active) })}
 )
 
 var comparedSites = []*comparedSite{

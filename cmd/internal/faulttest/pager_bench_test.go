@@ -59,13 +59,25 @@ func (s *site) beginMaintenance(h *host) {
 
 // upgrade runs drover restart for a director.
 func (s *site) upgrade(h *host) {
-	h.runRestart("director", map[string]func(){"is-active": func() {}, "kill": h.daemon.Kill, "restart": func() {
+	if !s.upgradeUnlessRefused(h) {
+		s.fail("drover restart has refused to restart %s", h)
+	}
+}
+
+// upgradeUnlessRefused is like upgrade, but the command may fail and leave the director running. It reports whether it has restarted it.
+func (s *site) upgradeUnlessRefused(h *host) (restarted bool) {
+	err := h.runRestart("director", map[string]func(){"is-active": func() {}, "kill": h.daemon.Kill, "restart": func() {
+		restarted = true
 		h.signal(syscall.SIGTERM)
 		h.daemon.Wait()
 		h.daemon = nil
 		h.start()
 		h.awaitReady()
 	}})
+	if restarted {
+		s.must(err)
+	}
+	return restarted
 }
 
 // isPlanned reports whether an event is work that an operator has asked for.

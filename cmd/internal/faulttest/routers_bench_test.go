@@ -295,10 +295,10 @@ func (s *site) restartUnits(unit string, hosts ...*host) {
 			continue
 		}
 		running.Go(func() {
-			h.runRestart(unit, map[string]func(){"is-active": func() {}, "kill": node.daemon.Kill, "restart": func() {
+			s.must(h.runRestart(unit, map[string]func(){"is-active": func() {}, "kill": node.daemon.Kill, "restart": func() {
 				restart()
 				node.daemon.Ready()
-			}})
+			}}))
 		})
 	}
 	running.Wait()
@@ -307,7 +307,7 @@ func (s *site) restartUnits(unit string, hosts ...*host) {
 }
 
 // runRestart runs drover restart. The hosts have no systemd, so the test executes the verbs of systemctl.
-func (h *host) runRestart(unit string, verbs map[string]func()) {
+func (h *host) runRestart(unit string, verbs map[string]func()) error {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	h.c.must(err)
 	own, inherited := os.NewFile(uintptr(pair[0]), "systemd"), os.NewFile(uintptr(pair[1]), "systemctl")
@@ -322,7 +322,7 @@ func (h *host) runRestart(unit string, verbs map[string]func()) {
 	for lines := bufio.NewScanner(own); lines.Scan(); fmt.Fprintln(own) {
 		verbs[lines.Text()]()
 	}
-	h.c.must(cmd.Wait())
+	return cmd.Wait()
 }
 
 // An anycast cluster keeps its routes and its clients while it is upgraded and downgraded host by host, whichever release has the lease.
