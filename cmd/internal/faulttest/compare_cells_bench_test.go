@@ -52,7 +52,13 @@ func (c *cell) needsWholeSite() bool {
 	isPagedSequence := len(c.steps) > 1 && c.site.paged
 	failsSharedHost := c.has(hostScope) && !c.site.hasExtraHosts()
 	movesVIP := c.has(siteScope) || floats(c.site.kind)
-	return movesVIP || failsSharedHost || isPagedSequence
+	return movesVIP || failsSharedHost || isPagedSequence || c.site.paged && c.isLastingOutage()
+}
+
+// isLastingOutage reports whether all servers fail for good.
+func (c *cell) isLastingOutage() bool {
+	first := c.steps[0]
+	return first.length == forGood && len(first.victims) == c.servers
 }
 
 // duration returns the time from the first step to the end of the clients, if no step takes time itself.
