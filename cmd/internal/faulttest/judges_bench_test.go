@@ -108,9 +108,9 @@ func checkEvent(t *testing.T, e event, mayRepeat bool) {
 	e.checkImpact(t, got)
 }
 
-// leaseExtension returns by how much stalls of this machine have extended the lease, and thus a failover.
+// leaseExtension returns by how much stalls of this machine have extended the lease, and thus a failover. A virtual clock has none.
 func (s *site) leaseExtension() time.Duration {
-	if s.kind == standalone || isAnycast(s.kind) {
+	if hasLease := s.kind != standalone && !isAnycast(s.kind); !hasLease || uml.OnVirtualClock() {
 		return 0
 	}
 	st, err := s.active.api.Cluster(s.ctx)
