@@ -52,6 +52,8 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get -qq update # the image has no package lists, in which make newest finds the mirror
       - run: make ${{ matrix.target }}
+        env:
+          KERNEL_SOURCE: ${{ vars.KERNEL_SOURCE }} # for when Debian unstable no longer has the default; the real clock is too slow for a job
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v4.6.2
         with:
