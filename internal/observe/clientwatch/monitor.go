@@ -307,7 +307,7 @@ func (m *Monitor) watch() {
 		vips[v.Prefix.Addr()] = true
 	}
 	if m.watcher == nil && len(vips) > 0 && (m.unwatched == nil || m.round%knownRounds == 0) {
-		m.watcher, m.unwatched = handshake.Open()
+		m.watcher, m.unwatched = handshake.Open(vips)
 		m.preferKnown()
 	}
 	if m.watcher != nil {

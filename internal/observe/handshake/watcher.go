@@ -39,17 +39,18 @@ type Watcher struct {
 	sensors  *sensors // nil before they are open
 }
 
-// Open attaches the program to all interfaces of the network namespace. It watches no address yet.
-func Open() (*Watcher, error) {
-	w := &Watcher{watched: make(map[netip.Addr]bool), seed: rand.Uint64(), families: families{ipv4: true}}
-	if err := w.open(); err != nil {
+// Open attaches the program to all interfaces of the network namespace, and watches at least one address. Each interface then waits for
+// the kernel's readers, but already samples connections.
+func Open(vips map[netip.Addr]bool) (*Watcher, error) {
+	w := &Watcher{watched: make(map[netip.Addr]bool), seed: rand.Uint64(), families: familiesOf(vips)}
+	if err := w.open(vips); err != nil {
 		w.Close()
 		return nil, err
 	}
 	return w, nil
 }
 
-func (w *Watcher) open() error {
+func (w *Watcher) open(vips map[netip.Addr]bool) error {
 	_ = rlimit.RemoveMemlock() // before Linux 5.11, maps count as locked memory; the limit may be high enough anyway
 	var errs [4]error
 	w.table, errs[0] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_flows", Type: ebpf.Array, KeySize: 4, ValueSize: buckets * bucketSize,
@@ -68,6 +69,7 @@ func (w *Watcher) open() error {
 	if err := cmp.Or(errs[:]...); err != nil {
 		return fmt.Errorf("failed to map the table of connections: %w", err)
 	}
+	_ = w.setAddresses(vips) // Watch tries again, and reports the error
 	var err error
 	w.sensors, err = openSensors(w.maps().forSockets(w.families), w.maps().forTCX())
 	return err
@@ -93,22 +95,29 @@ func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
 	if disturbed { // a connection whose packets were missed would look like a failure
 		w.scan(func(*progress, *slot) bool { return true })
 	}
-	errs := []error{err}
+	if f := familiesOf(vips); len(vips) > 0 && f != w.families {
+		if err := w.sensors.setFilter(w.maps().forSockets(f)); err != nil {
+			return err
+		}
+		w.families = f
+	}
+	return errors.Join(err, w.setAddresses(vips))
+}
+
+func familiesOf(vips map[netip.Addr]bool) (f families) {
+	for a := range vips {
+		f.ipv4, f.ipv6 = f.ipv4 || a.Is4(), f.ipv6 || a.Is6()
+	}
+	return f
+}
+
+func (w *Watcher) setAddresses(vips map[netip.Addr]bool) error {
+	var errs []error
 	for a := range w.watched {
 		if !vips[a] {
 			errs = append(errs, w.vips.Delete(a.As16()))
 			delete(w.watched, a)
 		}
-	}
-	var f families
-	for a := range vips {
-		f.ipv4, f.ipv6 = f.ipv4 || a.Is4(), f.ipv6 || a.Is6()
-	}
-	if len(vips) > 0 && f != w.families {
-		if err := w.sensors.setFilter(w.maps().forSockets(f)); err != nil {
-			return err
-		}
-		w.families = f
 	}
 	for a := range vips {
 		if w.watched[a] {

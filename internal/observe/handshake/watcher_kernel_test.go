@@ -82,9 +82,8 @@ func (c *cable) frame(from, to netip.AddrPort, flags byte, ack uint32) []byte {
 func (c *cable) send(frame []byte) { must(c.t, unix.Sendto(c.fd, frame, 0, &c.to)) }
 
 func openWatcher(t testing.TB) *Watcher {
-	w, err := Open()
+	w, err := Open(bothVIPs) // without Watch, because the first clients arrive before it
 	must(t, err)
-	must(t, w.Watch(map[netip.Addr]bool{vip4.Addr(): true, vip6.Addr(): true}))
 	return w
 }
 
