@@ -129,13 +129,13 @@ func (m *Monitor) Silent() []controller.Problem { return m.snapshot.Load().silen
 // Run observes until ctx ends, and then withdraws its reports.
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.close()
-	m.watch()
+	m.Watch()
 	for next := time.After(0); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.changed:
-			m.watch()
+			m.Watch()
 		case <-next:
 			m.step(ctx)
 			next = time.After(max(handshake.Interval, echo.Interval)) // not a ticker: after a delay, rounds must not follow each other faster
@@ -157,7 +157,7 @@ func (m *Monitor) close() {
 
 func (m *Monitor) step(ctx context.Context) {
 	now := time.Now()
-	m.watch()
+	m.Watch()
 	if m.watcher != nil { // first, so that the VIPs are at least as recent as the outcomes
 		m.outcomes = m.watcher.Scan(now, m.outcomes[:0])
 	}
@@ -299,9 +299,9 @@ func (m *Monitor) trustGateways(s *site) {
 	}
 }
 
-// watch samples the connections to all VIPs. It starts before this director has them, because its first clients may be the only ones that
-// can vote.
-func (m *Monitor) watch() {
+// Watch samples the connections to all VIPs. It starts before this director has them, because its first clients may be the only ones that
+// can vote. Others may only call it before [Monitor.Run].
+func (m *Monitor) Watch() {
 	vips := make(map[netip.Addr]bool)
 	for _, v := range m.spec.Load().VIPs {
 		vips[v.Prefix.Addr()] = true
