@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
@@ -242,14 +243,20 @@ func TestAnotherProgramTakesTheFirstPlace(t *testing.T) {
 	for move := range maxMoves + 1 {
 		c.wantSockets()
 		c.send(c.frame(client4, vip4, flagSYN, 0))
+		for range connectScans { // the next scan would report a failure
+			w.Scan(time.Now(), nil)
+		}
+		c.send(c.frame(client6, vip6, flagSYN, 0))
+		c.send(c.frame(client6, vip6, flagACK, 7))
+		awaitAck(t, w, 7)
 		other, err := link.AttachTCX(link.TCXOptions{Interface: c.eth0.Attrs().Index, Program: filtertest.AcceptAll(t),
 			Attach: ebpf.AttachTCXIngress, Anchor: link.Head()})
 		must(t, err)
 		t.Cleanup(func() { _ = other.Close() })
 		c.send(c.frame(client4, vip4, flagACK, 1))
 		must(t, w.Watch(bothVIPs))
-		if got := finish(t, w); len(got) > 0 {
-			t.Errorf("move %d: a connection with a hidden ACK has the outcomes %+v", move, got)
+		if got := finish(t, w); len(got) != 1 || !got[0].OK || got[0].VIP != vip6 {
+			t.Errorf("move %d: got %+v, want the completed handshake, and nothing for the one with a hidden ACK", move, got)
 		}
 		c.wantSeen(t, w, c.send)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -37,6 +38,9 @@ type Watcher struct {
 	seed     uint64
 	families families // of the filter for sockets
 	sensors  *sensors // nil before they are open
+
+	// disturbed is set if packets may have been missed since the last scan. Their connections would look like failures.
+	disturbed bool
 }
 
 // Open attaches the program to all interfaces of the network namespace, and watches at least one address. Each interface then waits for
@@ -92,9 +96,7 @@ func mapMemory[T any](w *Watcher, m *ebpf.Map) (*T, error) {
 // Watch sets the addresses whose connections are sampled, and follows changes of the interfaces. Call it before each [Watcher.Scan].
 func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
 	disturbed, err := w.sensors.update()
-	if disturbed { // a connection whose packets were missed would look like a failure
-		w.scan(func(*progress, *slot) bool { return true })
-	}
+	w.disturbed = w.disturbed || disturbed
 	if f := familiesOf(vips); len(vips) > 0 && f != w.families {
 		if err := w.sensors.setFilter(w.maps().forSockets(f)); err != nil {
 			return err
@@ -149,15 +151,21 @@ func preferenceKey(client netip.Addr) [8]byte {
 }
 
 // Scan appends the outcomes since the last scan, at most two for each slot. It discards connections to addresses that are no longer
-// watched, because their packets may arrive at another director.
+// watched, because their packets may arrive at another director. After a change of the interfaces, it only keeps what has succeeded.
 func (w *Watcher) Scan(now time.Time, out []Outcome) []Outcome {
+	earlier := len(out)
 	w.scan(func(p *progress, s *slot) (done bool) {
 		if !w.watched[netip.AddrFrom16(s.vip).Unmap()] {
 			return true
 		}
 		out, done = p.step(s, now, out)
-		return done
+		return done || w.disturbed
 	})
+	if w.disturbed {
+		w.disturbed = false
+		successes := slices.DeleteFunc(out[earlier:], func(o Outcome) bool { return !o.OK })
+		out = out[:earlier+len(successes)]
+	}
 	return out
 }
 
