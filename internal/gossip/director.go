@@ -86,6 +86,19 @@ func (r *Routing) VIPsOf(router netip.Addr) []netip.Addr {
 	return r.VIPs
 }
 
+// SentToRouters returns the VIPs that are advertised in an established session. One can be listed several times.
+func (r *Routing) SentToRouters() (vips []netip.Addr) {
+	for i := range r.Routers {
+		if r.Routers[i].State == established {
+			vips = append(vips, r.VIPsOf(r.Routers[i].Address)...)
+		}
+	}
+	return vips
+}
+
+// established is the speaker's name for the state of a session in which routes are exchanged.
+const established = "established"
+
 // Router describes the session with a router. The speaker reports the same fields, but in another order, which the API must keep.
 type Router struct {
 	Address netip.Addr `json:"address"`

@@ -126,7 +126,7 @@ func (c *chooser) alternatives(vips []spec.VIP, others map[string]gossip.Directo
 		if d.Routing == nil {
 			continue
 		}
-		served, sent := setOf(d.Routing.VIPs), sentToRouters(d.Routing)
+		served, sent := setOf(d.Routing.VIPs), setOf(d.Routing.SentToRouters())
 		for i := range vips {
 			a := vips[i].Prefix.Addr()
 			x, offered := d.Routing.ChoiceOf(a), served[a] && (sent[a] || vips[i].Announce != spec.ByBGP)
@@ -148,15 +148,4 @@ func (c *chooser) alternatives(vips []spec.VIP, others map[string]gossip.Directo
 	}
 	c.offers = offers
 	return out
-}
-
-// sentToRouters returns the VIPs that a director advertises in an established session.
-func sentToRouters(r *gossip.Routing) map[netip.Addr]bool {
-	var vips []netip.Addr
-	for i := range r.Routers {
-		if r.Routers[i].State == speaker.Established {
-			vips = append(vips, r.VIPsOf(r.Routers[i].Address)...)
-		}
-	}
-	return setOf(vips)
 }
