@@ -49,10 +49,10 @@ func (c *cell) has(sc scope) bool {
 
 // needsWholeSite reports whether other cells would be disturbed in the same run, or could be mistaken for this one by the pager.
 func (c *cell) needsWholeSite() bool {
-	isPagedSequence := len(c.steps) > 1 && c.site.paged
+	needsPager := c.site.paged && (len(c.steps) > 1 || c.isLastingOutage())
 	failsSharedHost := c.has(hostScope) && !c.site.hasExtraHosts()
 	movesVIP := c.has(siteScope) || floats(c.site.kind)
-	return movesVIP || failsSharedHost || isPagedSequence || c.site.paged && c.isLastingOutage()
+	return movesVIP || failsSharedHost || needsPager
 }
 
 // isLastingOutage reports whether all servers fail for good.
