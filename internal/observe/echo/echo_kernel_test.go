@@ -3,12 +3,14 @@
 package echo
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/polltest"
@@ -76,6 +78,18 @@ func (n *network) await(probes []Probe, want string) (results []Result) {
 		return strings.Join(got, " ") == want
 	})
 	return results
+}
+
+// awaitRouter waits until the router responds to the sender. A link that has just come up can lose the first ARP request. The next one
+// follows after a second, which is as long as a whole trial without pauses between its rounds.
+func (n *network) awaitRouter() {
+	n.t.Helper()
+	polltest.Until(n.t, "the router refuses a connection", func() bool {
+		return errors.Is(n.world.Machine("sender").Do(func() error {
+			_, err := net.DialTimeout("tcp", netip.AddrPortFrom(n.addr(1), 9).String(), Interval)
+			return err
+		}), syscall.ECONNREFUSED)
+	})
 }
 
 func TestEchoes(t *testing.T) {
@@ -224,6 +238,7 @@ func TestEchoesThatNeverReturnAreRare(t *testing.T) {
 		n.await(probes, "unverified unverified")
 	}
 	n.on("sender", "ip link set eth0 down; ip link set eth0 up; ip route add default via @1")
+	n.awaitRouter()
 	n.await(probes, "ok ok")
 	if n.prober.round >= retryRounds {
 		t.Error("the change of the link has started no trial")
