@@ -77,8 +77,9 @@ func (c *cable) wantSockets(want ...string) {
 // awaitAck waits until a slot has recorded a number. An old or busy kernel leaves received frames to a thread.
 func awaitAck(t *testing.T, w *Watcher, number uint32) {
 	t.Helper()
+	hasAck := func(s slot) bool { return binary.BigEndian.Uint32(s.lastAck[:]) == number }
 	polltest.Until(t, "the watcher sees the last ACK", func() bool {
-		return slices.ContainsFunc(w.buckets[:], func(b bucket) bool { return binary.BigEndian.Uint32(b.slots[0].lastAck[:]) == number })
+		return slices.ContainsFunc(w.buckets[:], func(b bucket) bool { return slices.ContainsFunc(b.slots[:], hasAck) })
 	})
 }
 
@@ -240,6 +241,7 @@ func TestAnotherProgramTakesTheFirstPlace(t *testing.T) {
 	}
 	w := openWatcher(t)
 	defer w.Close()
+	w.Prefer(client6.Addr()) // both connections need a slot, even if they have the same bucket
 	for move := range maxMoves + 1 {
 		c.wantSockets()
 		c.send(c.frame(client4, vip4, flagSYN, 0))
