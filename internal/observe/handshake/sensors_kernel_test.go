@@ -49,6 +49,15 @@ func (c *cable) hasTCX() bool {
 	return ok
 }
 
+// awaitUp waits until the kernel has announced the carrier of an interface. Until then, a bridge drops the frames of that port.
+func (c *cable) awaitUp(name string) {
+	c.t.Helper()
+	polltest.Until(c.t, name+" is up", func() bool {
+		l, err := netlink.LinkByName(name)
+		return err == nil && l.Attrs().OperState == netlink.OperUp
+	})
+}
+
 // wantSockets fails unless exactly these interfaces have a packet socket; "all" is one for all. Without tcx, there must only be that.
 func (c *cable) wantSockets(want ...string) {
 	c.t.Helper()
@@ -134,6 +143,7 @@ func TestInterfacesThatAppearLater(t *testing.T) {
 				c.ip(step)
 				must(t, w.Watch(bothVIPs))
 			}
+			c.awaitUp("eth1")
 			c.wantSeen(t, w, c.sendVia("wire1", tc.receiver, tc.change))
 			c.wantSeen(t, w, c.send)
 			c.wantSockets()
