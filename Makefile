@@ -163,11 +163,11 @@ unit: unit-tools unit-short unit-more unit-race
 kernel-test: unit-tools kernel-short kernel-more
 lab-test: unit-tools lab-short lab-more
 
-# More packages run in parallel than there are CPUs, because their tests often wait. Several tests build drover, and would compile the
-# same packages at the same time if the programs were not built first.
+# More packages run in parallel than there are CPUs, because their tests often wait: those with //test:first must leave room for others.
+# Several tests build drover, and would compile the same packages at the same time if the programs were not built first.
 unit-short: test-tools build
 	@echo "== unit tests"
-	@$(call tests,all) -p 6 -short
+	@$(call tests,all) -p 8 -short
 
 unit-more: unit-tools build
 	@echo "== long unit tests, simulations, and comparisons with other programs"

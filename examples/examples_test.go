@@ -64,14 +64,14 @@ func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, in
 	return out.String(), cmd.ProcessState.ExitCode()
 }
 
-// essentialLabs show Drover's guarantees in `make test`. The short ones start last.
+// essentialLabs show Drover's guarantees in `make test`. This order keeps two CPUs busy: small labs share one, and short ones start last.
 var essentialLabs = []string{
 	"one-specification", // one replicated specification; requests reach the right pool
 	"director-upgrade",  // connections survive an upgrade
 	"health",            // the reported health is what clients get
+	"from-keepalived",   // an existing setup can be replaced
 	"two-directors",     // never two active directors; connections survive a failover
 	"many-directors",    // capacity is not limited to one host
-	"from-keepalived",   // an existing setup can be replaced
 	"arp-problem",       // no real server answers ARP for the VIP
 	"hand-edits",        // the kernel's table is read, not assumed
 }
@@ -155,8 +155,6 @@ func TestBehindAFirewall(t *testing.T) {
 }
 
 // A lab runs as an ordinary user: here "nobody", with read-only files.
-//
-//test:essential
 func TestAsOrdinaryUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
