@@ -163,7 +163,7 @@ unit: unit-tools unit-short unit-more unit-race
 kernel-test: unit-tools kernel-short kernel-more
 lab-test: unit-tools lab-short lab-more
 
-# More packages run in parallel than there are CPUs, because their tests often wait: those with //test:first must leave room for others.
+# More packages run in parallel than there are CPUs, because their tests often wait. -p must exceed the number of packages with //test:first.
 # Several tests build drover, and would compile the same packages at the same time if the programs were not built first.
 unit-short: test-tools build
 	@echo "== unit tests"
