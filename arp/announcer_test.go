@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 var (

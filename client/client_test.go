@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/client"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // The tests of the director's API use this package with a real director.

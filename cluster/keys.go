@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/internal/conf/keyring"
 )
 
 // ring wraps memberlist's keyring, and stores the keys in a file.

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/internal/conf/keyring"
 )
 
 var testKey = bytes.Repeat([]byte{7}, 32)

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/internal/conf/keyring"
 )
 
 // Limits.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/internal/conf/keyring"
 )
 
 const (

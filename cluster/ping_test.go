@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/logtest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/logtest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // A node only acknowledges messages with its key and label, and the sender does not become a member.

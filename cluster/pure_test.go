@@ -18,8 +18,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/cluster/keyring"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/conf/keyring"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func TestWindow(t *testing.T) {

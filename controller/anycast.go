@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/kernel"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 const (

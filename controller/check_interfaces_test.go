@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 func TestInterfacesThatAcceptRepliesToChecks(t *testing.T) {

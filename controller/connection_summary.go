@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

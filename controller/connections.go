@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/owned"
-	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/owned"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 )
 
 const (

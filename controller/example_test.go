@@ -6,9 +6,9 @@ import (
 	"os"
 	"os/signal"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // Keep a service in the kernel's table until an interrupt. That needs CAP_NET_ADMIN. Without Options.Health, no checks run, and without

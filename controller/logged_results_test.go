@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/ipvs"
-	"github.com/drover-lb/drover/sysctl"
 )
 
 // The log counts only the changes that the kernel has confirmed.

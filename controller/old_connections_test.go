@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/internal/host/flowset"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -4,10 +4,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/config/listdiff"
+	"github.com/drover-lb/drover/internal/conf/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 func TestMissingFilterIsNoOutageOfSources(t *testing.T) {

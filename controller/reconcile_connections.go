@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/owned"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // Role is the role of a director for one group of VIPs.

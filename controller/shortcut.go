@@ -3,8 +3,8 @@ package controller
 import (
 	"net/netip"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // Shortcut forwards packets without IPVS, and so must follow its table and the roles. Its methods must not block, and may keep their

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/handover"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )

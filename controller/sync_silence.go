@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

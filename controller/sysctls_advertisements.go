@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/drover-lb/drover/sysctl"
+	"github.com/drover-lb/drover/internal/host/sysctl"
 )
 
 // keepAdvertisements returns the settings that must precede IPv6 forwarding. With forwarding, the kernel ignores router advertisements

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/internal/config/listdiff"
+	"github.com/drover-lb/drover/internal/conf/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/controller/kernel"
-	"github.com/drover-lb/drover/internal/controller/vipbatch"
+	"github.com/drover-lb/drover/controller/vipbatch"
 )
 
 func addressesOf(list []*vip) []kernel.Held {

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/handover"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // leavingGroup is always blocked. It has the VIPs that are still on this host, but in no group: if the process stops before it has removed

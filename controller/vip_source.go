@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/kernel"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // IPVS also balances the connections that programs on the active director open to a VIP. Their source is the VIP itself, which every real

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // Debian's Prometheus fires each packaged alert for a real failure, and none for a healthy site.

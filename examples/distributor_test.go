@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The five commands in the distributor's manual start a working distributor, with no other programs than it and curl.

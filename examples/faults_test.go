@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // If two hosts hold the VIP at the same time, the lab detects that and measures the duration. A host that is unreachable, or that has the VIP with ARP

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // vrrpInstance has priority 100 on the first host, and 90 on the second.

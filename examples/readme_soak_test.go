@@ -7,15 +7,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/pages"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // Every lab in the README runs in a fresh clone, with the commands and in the order given there.
 //
 //test:soak-recipes
 func TestReadmeLabs(t *testing.T) {
-	page, err := pages.Read("../README.md")
+	page, err := doccode.Read("../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

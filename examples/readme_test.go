@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/pages"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func TestMain(m *testing.M) {
@@ -217,13 +217,13 @@ func inClone(command string) bool {
 // [TestExamples] runs the README's labs, and TestReadmeLabs runs them in order; this test prepares the kernel that they need.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	page, err := pages.Read("../README.md")
+	page, err := doccode.Read("../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, standalone, _ := strings.Cut(filetest.Read(t, "../docs/configuration.md"), "\n## One director\n")
 	standalone, _, _ = strings.Cut(standalone, "\n## ")
-	guide, err := pages.Read(filetest.Temp(t, "standalone.md", standalone))
+	guide, err := doccode.Read(filetest.Temp(t, "standalone.md", standalone))
 	if err != nil {
 		t.Fatal(err)
 	}

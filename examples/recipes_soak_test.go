@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/pages"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The recipes, which are the sections with a block marked "sh", work as typed on the cluster of the quick start.
@@ -20,7 +20,7 @@ import (
 //test:soak-recipes
 func TestRecipes(t *testing.T) {
 	dir := t.TempDir()
-	quickStart, err := pages.Read("../docs/quick-start.md")
+	quickStart, err := doccode.Read("../docs/quick-start.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The lab with real servers runs the alternative checks of the recipes. TestServerRecipes runs the fenced blocks, and the check for

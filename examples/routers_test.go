@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/pages"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The labs run the files for bird and FRR as the manual prints them.
 func TestLabsUseTheRouterFilesOfTheManual(t *testing.T) {
-	page, err := pages.Read("routers/README.md")
+	page, err := doccode.Read("routers/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The services and the server settings of docs/recipes.md work with Debian's servers and clients. testdata/servers/play.sh has the steps.

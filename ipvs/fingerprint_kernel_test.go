@@ -9,7 +9,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/ipvs/ipvstest"
 )
 

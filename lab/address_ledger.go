@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // small is a valid lab; each test case introduces one error.

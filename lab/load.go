@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/lab/uml"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/lab/topology"
 )
 

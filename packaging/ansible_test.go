@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // TestAnsible runs the playbooks of examples/ansible over SSH against three fresh machines with systemd and nginx.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 const commitAll = "git add . && git -c user.name=t -c user.email=t@example.com -c commit.gpgsign=false commit -qm test"

@@ -40,9 +40,9 @@ done
 
 for section in 1 5 8; do put 644 "$to/share/man/man$section" "$man"/*."$section"; done
 put 644 "$to/share/drover/schema" packaging/schema/*.json
-install -D -m 644 cmd/drover/internal/completion/scripts/drover.bash "$to/share/bash-completion/completions/drover"
-install -D -m 644 cmd/drover/internal/completion/scripts/drover.zsh "$to/share/zsh/site-functions/_drover"
-install -D -m 644 cmd/drover/internal/completion/scripts/drover.fish "$to/share/fish/vendor_completions.d/drover.fish"
+install -D -m 644 cli/completion/scripts/drover.bash "$to/share/bash-completion/completions/drover"
+install -D -m 644 cli/completion/scripts/drover.zsh "$to/share/zsh/site-functions/_drover"
+install -D -m 644 cli/completion/scripts/drover.fish "$to/share/fish/vendor_completions.d/drover.fish"
 
 # Same layout as in the repository, so that links between pages and to examples work.
 install -D -m 644 LICENSE "$doc/copyright"

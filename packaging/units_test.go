@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/host/tooltest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 // The units restrict the privileges of their daemons. docs/security.md lists the remaining exposure.

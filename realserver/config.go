@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/realserver/keyfile"
 	"github.com/drover-lb/drover/realserver/load"
 )
@@ -39,7 +39,7 @@ type Config struct {
 	OnStop        OnStop        // default Release
 
 	// Cluster is nil for a standalone real server.
-	Cluster *settings.Options
+	Cluster *clusterconf.Options
 	// Learn is set if the file has no VIPs: the directors of the cluster send those of Pool.
 	Learn bool
 	// Pool is the first pool to which the real server belongs; "" for a witness or a statically configured server.
@@ -66,19 +66,19 @@ type Config struct {
 }
 
 type rawConfig struct {
-	VIPs          conf.At[[]conf.Value] `yaml:"vips"`
-	Device        conf.Value            `yaml:"device"`
-	Dummy         conf.Value            `yaml:"dummy"`
-	CheckInterval conf.Value            `yaml:"check_interval"`
-	OnStop        conf.Value            `yaml:"on_stop"`
-	Cluster       conf.At[settings.Raw] `yaml:"cluster"`
-	Pool          conf.At[conf.List]    `yaml:"pool"`
-	Address       conf.List             `yaml:"address"`
-	Weight        conf.Value            `yaml:"weight"`
-	Drain         conf.Value            `yaml:"drain"`
-	Load          conf.At[load.Raw]     `yaml:"load"`
-	Tickets       conf.At[keyfile.Raw]  `yaml:"tickets"`
-	Tunnel        conf.At[rawTunnel]    `yaml:"tunnel"`
+	VIPs          conf.At[[]conf.Value]    `yaml:"vips"`
+	Device        conf.Value               `yaml:"device"`
+	Dummy         conf.Value               `yaml:"dummy"`
+	CheckInterval conf.Value               `yaml:"check_interval"`
+	OnStop        conf.Value               `yaml:"on_stop"`
+	Cluster       conf.At[clusterconf.Raw] `yaml:"cluster"`
+	Pool          conf.At[conf.List]       `yaml:"pool"`
+	Address       conf.List                `yaml:"address"`
+	Weight        conf.Value               `yaml:"weight"`
+	Drain         conf.Value               `yaml:"drain"`
+	Load          conf.At[load.Raw]        `yaml:"load"`
+	Tickets       conf.At[keyfile.Raw]     `yaml:"tickets"`
+	Tunnel        conf.At[rawTunnel]       `yaml:"tunnel"`
 }
 
 // Load reads the file at path. Invalid content results in an error of type [conf.Errors]. If the file has no address in the
@@ -175,7 +175,7 @@ func validate(name string, r *conf.Reader, raw *rawConfig) (*Config, error) {
 
 // member reads the options for real servers in a cluster.
 func (c *Config) member(name string, r *conf.Reader, raw *rawConfig) {
-	c.Cluster = settings.Read(r, raw.Cluster, settings.RealServer, name)
+	c.Cluster = clusterconf.Read(r, raw.Cluster, clusterconf.RealServer, name)
 	c.Weight = uint32(r.Int(raw.Weight, "weight", 0, 65535, 1))
 	c.Drain = r.Duration(raw.Drain, "drain", 0, time.Hour, DefaultDrain)
 	c.Load = load.Read(r, raw.Load)

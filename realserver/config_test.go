@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
 )
 
 func TestConfig(t *testing.T) {

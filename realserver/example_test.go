@@ -7,10 +7,10 @@ import (
 	"os"
 	"os/signal"
 
+	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/kernel"
 	"github.com/drover-lb/drover/realserver/proof"
-	"github.com/drover-lb/drover/sysctl"
 )
 
 // Accept packets for a VIP without replying to ARP for it, until an interrupt. That needs root.

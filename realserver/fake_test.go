@@ -21,11 +21,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/sysctl"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver/kernel"
 	"github.com/drover-lb/drover/realserver/proof"
-	"github.com/drover-lb/drover/sysctl"
 )
 
 var (

@@ -3,8 +3,8 @@ package realserver
 import (
 	"slices"
 
-	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
 // maxPools limits the pools of a real server.
@@ -27,8 +27,8 @@ func (c *Config) readPools(r *conf.Reader, raw conf.At[conf.List]) {
 	var names []string
 	for _, v := range raw.V {
 		switch {
-		case !settings.ValidName(v.Text):
-			r.Errorf(v.Pos, "pool", "%q must be %s", v.Text, settings.NameRule)
+		case !clusterconf.ValidName(v.Text):
+			r.Errorf(v.Pos, "pool", "%q must be %s", v.Text, clusterconf.NameRule)
 		case slices.Contains(names, v.Text):
 			r.Errorf(v.Pos, "pool", "%q is listed twice", v.Text)
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 const joinOnly = "\ncluster: {name: web1, key_file: k, join: [127.0.0.1, 127.0.0.2]}\n"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/drover-lb/drover/sysctl"
+	"github.com/drover-lb/drover/internal/host/sysctl"
 )
 
 // stateVersion is the format version of the state file.

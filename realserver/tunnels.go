@@ -10,7 +10,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/conf"
 )
 
 // MaxDirectors is the maximum number of addresses from which a real server accepts tunnels.

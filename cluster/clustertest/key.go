@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/internal/conf/keyring"
 )
 
 // WriteKey writes the file with a new key of a cluster.

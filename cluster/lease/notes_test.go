@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func TestNotes(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // Keepers with lists of voters on disk elect a director, which orders the list. Voting works as before.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/api"
 )
 
 func (c *threeDirectors) killAll() {

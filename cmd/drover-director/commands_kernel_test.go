@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // Only d1 lists the second command. Each command creates a file that names the process of its director.

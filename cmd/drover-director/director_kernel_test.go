@@ -28,12 +28,12 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/cmd/internal/daemontest"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/ipvs"
 )
 

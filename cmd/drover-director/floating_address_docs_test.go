@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/internal/host/tooltest"
-	"github.com/drover-lb/drover/internal/pages"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 func TestFloatingAddressPage(t *testing.T) {
-	code, err := pages.Read(floatingPage)
+	code, err := doccode.Read(floatingPage)
 	if err != nil {
 		t.Fatal(err)
 	}

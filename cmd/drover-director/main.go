@@ -9,11 +9,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/internal/daemon"
-	"github.com/drover-lb/drover/cmd/internal/daemon/leftover"
-	"github.com/drover-lb/drover/cmd/internal/manpage"
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/server"
+	"github.com/drover-lb/drover/controller/server/configcheck"
+	"github.com/drover-lb/drover/internal/cmdline/manpage"
+	"github.com/drover-lb/drover/internal/daemon"
+	"github.com/drover-lb/drover/internal/daemon/leftover"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
@@ -65,7 +66,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports,
 			tcfilter.ShortcutIngress, tcfilter.ShortcutEgress)
 	}
-	tuneCollector()
+	server.TuneCollector()
 	gossip.NotesDir = c.String("data-dir")
-	return runDirector(ctx, options{Process: p, stateDir: c.String("state-dir"), dataDir: c.String("data-dir")})
+	return server.Run(ctx, server.Options{Process: p, StateDir: c.String("state-dir"), DataDir: c.String("data-dir")})
 }

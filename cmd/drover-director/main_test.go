@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/internal/readmetest"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/controller/server/configcheck"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/readmetest"
 )
 
 // The test binary acts as drover-director when a test starts it under that name.
@@ -21,7 +21,7 @@ func init() {
 	}
 }
 
-const corpus = "../../controller/spec/testdata/"
+const corpus = "../../api/spec/testdata/"
 
 func files(t *testing.T, kind string) []string {
 	t.Helper()

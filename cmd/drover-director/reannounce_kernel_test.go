@@ -15,8 +15,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // learned makes a client on the switch learn a director as the holder of the VIP, and returns a function that reports the

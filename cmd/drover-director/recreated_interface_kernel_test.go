@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // A restart of a host's network recreates its VLAN interfaces with the same names and new indexes. Everything that the kernel keeps

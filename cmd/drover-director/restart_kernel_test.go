@@ -16,10 +16,10 @@ import (
 	"github.com/vishvananda/netns"
 
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/daemontest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/speaker"
+	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/daemon/process"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // speakerSessions are the sessions of a speaker. They record the advertised routes, and whether the kernel had a real server for clients at that moment.
@@ -72,7 +72,7 @@ func TestRestartWithRouters(t *testing.T) {
 			clustertest.WriteKey(t, filepath.Join(h.dir, "key"))
 			socket := filepath.Join(h.dir, "speaker.sock")
 			o := &speakerSessions{h: h}
-			l, err := app.Listen(socket)
+			l, err := process.Listen(socket)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -28,19 +28,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
-	"github.com/drover-lb/drover/director"
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/controller/server/configcheck"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -301,16 +301,16 @@ func scaleAgents(numbers string) error {
 	if _, err := fmt.Sscan(numbers, &from, &to, &total); err != nil {
 		return err
 	}
-	var voters []settings.Voter
+	var voters []clusterconf.Voter
 	for i := range 3 {
-		voters = append(voters, settings.Voter{Name: fmt.Sprintf("d%d", i+1), Director: true,
+		voters = append(voters, clusterconf.Voter{Name: fmt.Sprintf("d%d", i+1), Director: true,
 			Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 1, byte(i + 1)}), scalePort)})
 	}
 	var nodes []*cluster.Node
 	var regs []*prometheus.Registry
 	for i := from; i < to; i++ {
 		addr := netip.AddrFrom4([4]byte{127, 0, byte(2 + i/250), byte(1 + i%250)})
-		o := &settings.Options{Name: fmt.Sprintf("web%d", i), Address: netip.AddrPortFrom(addr, scalePort), Label: settings.DefaultLabel,
+		o := &clusterconf.Options{Name: fmt.Sprintf("web%d", i), Address: netip.AddrPortFrom(addr, scalePort), Label: clusterconf.DefaultLabel,
 			KeyFile: filepath.Join(os.Getenv("DROVER_SCALE_DIR"), "key"), Voters: voters}
 		reg := prometheus.NewRegistry()
 		opts := gossip.Options(o, cluster.RealServer, slog.New(slog.DiscardHandler), reg)

@@ -17,12 +17,12 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/daemontest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/daemon/process"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 // A director that starts before its host has its address waits for it, reports that, and then becomes active.
@@ -122,7 +122,7 @@ func (h *host) killAndRelease(p *daemontest.Process) {
 	h.t.Helper()
 	p.Kill()
 	polltest.Until(h.t, "the director's lock is free", func() bool {
-		unlock, err := app.Lock(h.dir+"/state", "director")
+		unlock, err := process.Lock(h.dir+"/state", "director")
 		if err == nil {
 			unlock()
 		}

@@ -20,12 +20,12 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
-	"github.com/drover-lb/drover/cluster/keyring"
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/daemontest"
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/conf/keyring"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
 )
 
 var activeKills = flag.Int("active-kills", 1, "how often the active one of three directors is killed while changes are written")

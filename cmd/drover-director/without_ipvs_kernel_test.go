@@ -12,10 +12,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/controller/server"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 // removeIPVS unloads IPVS, and keeps the kernel from loading it until restore is called or the test ends.
@@ -102,7 +103,7 @@ func TestIPVSBecomesAvailable(t *testing.T) {
 	p = h.startAs(withoutModprobe(t), "--data-dir", data).Ready()
 	polltest.Until(t, "the missing IPVS is reported", func() bool { return strings.Contains(p.Log(), "requires IPVS") })
 	restore()
-	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), errIPVSAvailable.Error()) {
+	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), server.ErrIPVSAvailable.Error()) {
 		t.Errorf("exit status %d:\n%s", code, p.Log())
 	}
 }

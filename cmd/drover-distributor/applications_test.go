@@ -20,11 +20,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/host/tooltest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/webdriver"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
+	"github.com/drover-lb/drover/internal/testutil/webdriver"
 )
 
 // The tests of Ghost, JupyterLab and Gitea install these applications below build/applications, run them behind the distributor and use them in Chromium.
@@ -76,8 +76,8 @@ func conda(t *testing.T, spec string) string {
 	}), "bin")
 }
 
-// process is a running program with its own process group.
-type process struct {
+// child is a running program with its own process group.
+type child struct {
 	cmd  *exec.Cmd
 	done chan struct{}
 }
@@ -110,13 +110,13 @@ func database(t *testing.T) string {
 }
 
 // launch runs a program until the test ends. If the test fails, it prints the end of the program's output.
-func launch(t *testing.T, dir string, env []string, argv ...string) *process {
+func launch(t *testing.T, dir string, env []string, argv ...string) *child {
 	t.Helper()
 	log, err := os.CreateTemp(t.TempDir(), "log")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &process{cmd: exec.Command(argv[0], argv[1:]...), done: make(chan struct{})}
+	p := &child{cmd: exec.Command(argv[0], argv[1:]...), done: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env = dir, append(os.Environ(), env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -138,13 +138,13 @@ func launch(t *testing.T, dir string, env []string, argv ...string) *process {
 }
 
 // stop signals the whole process group, and waits until the program has ended.
-func (p *process) stop(s syscall.Signal) {
+func (p *child) stop(s syscall.Signal) {
 	syscall.Kill(-p.cmd.Process.Pid, s)
 	<-p.done
 }
 
 // await waits until a check succeeds, or the program has ended.
-func (p *process) await(t *testing.T, check func() error) {
+func (p *child) await(t *testing.T, check func() error) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Minute); ; {
 		err := check()
@@ -163,7 +163,7 @@ func (p *process) await(t *testing.T, check func() error) {
 }
 
 // ready waits until a program responds to HTTP requests at a port of the loopback interface.
-func (p *process) ready(t *testing.T, port uint16) *process {
+func (p *child) ready(t *testing.T, port uint16) *child {
 	t.Helper()
 	client := &http.Client{Timeout: 10 * time.Second, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	p.await(t, func() error {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // ghost installs Ghost and returns its directory. The package contains a lock file with the versions of its dependencies.
@@ -45,7 +45,7 @@ func TestGhost(t *testing.T) {
 		// Nothing is sent to other hosts.
 		"mail__transport=stub", "security__staffDeviceVerification=false", "privacy__useUpdateCheck=false", "privacy__useGravatar=false", "privacy__useRpcPing=false",
 	}
-	start := func() *process {
+	start := func() *child {
 		return launch(t, program, env, filepath.Join(node, "node"), "index.js").ready(t, port)
 	}
 	first := start()

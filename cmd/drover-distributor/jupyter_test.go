@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // notebook prints which server runs it.
@@ -32,7 +32,7 @@ func TestJupyterLab(t *testing.T) {
 	}
 	secret := filepath.Join(dir, "secret")
 	filetest.Write(t, secret, "Zm9yIHRoZSBsb2dpbnMgb2YgYm90aCBzZXJ2ZXJz")
-	servers := make(map[uint16]*process)
+	servers := make(map[uint16]*child)
 	var ports []uint16
 	for range 2 {
 		port := nettest.Free(t).Port()

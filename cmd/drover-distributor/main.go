@@ -10,13 +10,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/drover-distributor/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/drover-distributor/internal/grant"
-	"github.com/drover-lb/drover/cmd/drover-distributor/internal/server"
-	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
-	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/daemon"
-	"github.com/drover-lb/drover/cmd/internal/manpage"
+	"github.com/drover-lb/drover/distributor/server"
+	"github.com/drover-lb/drover/distributor/server/configcheck"
+	"github.com/drover-lb/drover/distributor/server/grant"
+	"github.com/drover-lb/drover/distributor/server/upgrade"
+	"github.com/drover-lb/drover/internal/cmdline/manpage"
+	"github.com/drover-lb/drover/internal/daemon"
+	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -53,7 +53,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process, args []string
 	if user := c.String("grant"); user != "" {
 		return grant.To(user, p.Config)
 	}
-	app.Garbage{Bytes: 16 << 20, Percent: 100}.Allow()
+	process.Garbage{Bytes: 16 << 20, Percent: 100}.Allow()
 	requests := make(chan os.Signal, 1)
 	signal.Notify(requests, syscall.SIGUSR2)
 	defer signal.Stop(requests)

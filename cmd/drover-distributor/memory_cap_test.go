@@ -25,9 +25,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/cmd/internal/daemontest"
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // startLimited starts the distributor in a new control group with 256 MB, whose directory it returns.

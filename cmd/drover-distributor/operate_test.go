@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/webdriver"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/webdriver"
 )
 
 // An operator uses the commands of the manual and the page of a standalone distributor.

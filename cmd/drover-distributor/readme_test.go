@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/pages"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The README's configuration of a standalone distributor must be valid, and its command must work.
 func TestReadme(t *testing.T) {
-	page, err := pages.Read("../../README.md")
+	page, err := doccode.Read("../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,15 +14,15 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // The listeners and the members of the pool come from the cluster, whose port the new process gets only after it has begun to serve.
@@ -40,7 +40,7 @@ func TestUpgradeInCluster(t *testing.T) {
 	key, network := filepath.Join(t.TempDir(), "key"), fmt.Sprintf("127.%d.%d.", 100+rand.IntN(100), 1+rand.IntN(250))
 	clustertest.WriteKey(t, key)
 	d1, err := cluster.New(cluster.Options{
-		Name: "d1", Role: cluster.Director, Label: settings.DefaultLabel, Bind: netip.MustParseAddrPort(network + "1:7946"), KeyFile: key,
+		Name: "d1", Role: cluster.Director, Label: clusterconf.DefaultLabel, Bind: netip.MustParseAddrPort(network + "1:7946"), KeyFile: key,
 		Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

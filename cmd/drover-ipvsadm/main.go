@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/drover-lb/drover/ipvs/ipvsadm/dropin"
+	"github.com/drover-lb/drover/cli/dropin"
 )
 
 func main() {

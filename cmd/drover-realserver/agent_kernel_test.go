@@ -28,10 +28,10 @@ import (
 
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/cmd/internal/daemontest"
-	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/host/dump"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/lab/topology"
 )
 

@@ -10,14 +10,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/drover-realserver/internal/agent"
-	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/internal/daemon"
-	"github.com/drover-lb/drover/cmd/internal/daemon/leftover"
-	"github.com/drover-lb/drover/cmd/internal/manpage"
-	"github.com/drover-lb/drover/internal/directreturn/splice"
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/cmdline/manpage"
+	"github.com/drover-lb/drover/internal/daemon"
+	"github.com/drover-lb/drover/internal/daemon/leftover"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
+	"github.com/drover-lb/drover/realserver/agent"
+	"github.com/drover-lb/drover/realserver/agent/configcheck"
+	"github.com/drover-lb/drover/realserver/splice"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/internal/readmetest"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/readmetest"
+	"github.com/drover-lb/drover/realserver/agent/configcheck"
 )
 
 // The test binary acts as drover-realserver when a test starts it under that name.

@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // A VIP that this host cannot have affects neither the other VIPs nor its start.
@@ -81,7 +81,7 @@ func TestDrainExtendsTimeout(t *testing.T) {
 
 	// A director that only announces the VIPs of the pool.
 	d, err := cluster.New(cluster.Options{
-		Name: "d1", Role: cluster.Director, Label: settings.DefaultLabel, Bind: netip.MustParseAddrPort("10.0.0.2:7946"), KeyFile: key, Log: slog.New(slog.DiscardHandler),
+		Name: "d1", Role: cluster.Director, Label: clusterconf.DefaultLabel, Bind: netip.MustParseAddrPort("10.0.0.2:7946"), KeyFile: key, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -13,13 +13,13 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/daemon"
-	"github.com/drover-lb/drover/cmd/internal/manpage"
+	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/controller/speaker/sessions"
+	"github.com/drover-lb/drover/internal/cmdline/manpage"
+	"github.com/drover-lb/drover/internal/conf/bgpconf"
+	"github.com/drover-lb/drover/internal/daemon"
+	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/speaker"
-	"github.com/drover-lb/drover/speaker/sessions"
-	"github.com/drover-lb/drover/speaker/settings"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -33,11 +33,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 			"and routers keep sending packets. After 10 seconds without a director, the speaker lowers the preference of its routes,\n" +
 			"and after 45 seconds it withdraws them.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "socket", Value: settings.DefaultSocket, Usage: "listen for the director at `PATH`, which is bgp: socket in its file"},
+			&cli.StringFlag{Name: "socket", Value: bgpconf.DefaultSocket, Usage: "listen for the director at `PATH`, which is bgp: socket in its file"},
 		},
 		Manual: manpage.Daemon{
 			Files: [][2]string{
-				{settings.DefaultSocket, "the socket for the director"},
+				{bgpconf.DefaultSocket, "the socket for the director"},
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8)",
 		},
@@ -47,8 +47,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 }
 
 func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
-	app.LockProgram(p.Log)
-	if err := app.RaisePriority(); err != nil {
+	process.LockProgram(p.Log)
+	if err := process.RaisePriority(); err != nil {
 		p.Log.Warn("failed to raise the priority of this process: on a busy CPU, BGP sessions may time out", "error", err)
 	}
 	l, err := listen(c.String("socket"))
@@ -56,10 +56,10 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 		return err
 	}
 	s := sessions.New(p.Log.With("component", "bgp"))
-	srv := speaker.NewServer(s, app.Version(), p.Log)
+	srv := speaker.NewServer(s, process.Version(), p.Log)
 	p.Notifier.Ready()
 	go feedWatchdog(ctx, s, p.Notifier.Heartbeat(), p.Notifier.Alive)
-	err = app.Serve(ctx, l, srv.Handler())
+	err = process.Serve(ctx, l, srv.Handler())
 	// Without a notification, routers keep the paths for a while (graceful restart, RFC 4724): this may be an upgrade, and the kernel keeps
 	// forwarding. Without advertised routes, there is nothing to keep.
 	if srv.Withdrawn() {
@@ -85,7 +85,7 @@ func listen(path string) (net.Listener, error) {
 	}
 	switch len(given) {
 	case 0:
-		return app.Listen(path)
+		return process.Listen(path)
 	case 1:
 		if given[0] != nil {
 			return given[0], nil

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/speaker"
+	"github.com/drover-lb/drover/controller/speaker"
 )
 
 // hangingSessions stop responding at some time.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // State is the state of a drain.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

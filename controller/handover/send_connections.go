@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // Agent is the status that the agent of a real server reports, and whether its heartbeats arrive.

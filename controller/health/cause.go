@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // Cause identifies for programs why a probe failed or a real server is down. Later versions may add causes.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 var errClosed = &ReplyError{errors.New("connection refused")}

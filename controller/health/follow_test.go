@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // roles is a Prober for a primary at 10.0.0.1 and a replica at 10.0.0.2.

@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // Idle reports whether a real server is up, but a check assigns it weight 0. It then gets no new connections, and is no problem.

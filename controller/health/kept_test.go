@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // scripted is a Prober for 10.0.0.1 to 10.0.0.3. Each has a letter: u is up, r replies with a failure, s is silent. Those that are up reply

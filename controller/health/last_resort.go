@@ -3,9 +3,9 @@ package health
 import (
 	"slices"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/floor"
+	"github.com/drover-lb/drover/internal/health/panicmode"
 )
 
 // passes reports whether the checks of a server permit new clients, even if it is held down.
@@ -20,7 +20,7 @@ func needsLastResort(f Facts, results *Service, listed *plan.Service) bool {
 	if f.Service.Pool == "" || !slices.ContainsFunc(servers, func(r spec.RealServer) bool { return r.Drain.ByAgent }) {
 		return false
 	}
-	counts := floor.Pool{Fallback: f.Sorry}
+	counts := panicmode.Pool{Fallback: f.Sorry}
 	for j := range servers {
 		f.Server, f.Verdict = &servers[j], results.Servers[servers[j].DestKey]
 		if listed != nil {
@@ -31,5 +31,5 @@ func needsLastResort(f Facts, results *Service, listed *plan.Service) bool {
 			counts.Serving++
 		}
 	}
-	return floor.Decide(counts).Stopping
+	return panicmode.Decide(counts).Stopping
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // slowMemory is how long after panic mode the late servers that it has kept return with another one that becomes late. It is limited,

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // The steps are those of [TestProvisionalFailures].

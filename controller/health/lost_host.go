@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // hostProbeInterval is the time between two probes of a host while neither its checks nor its agent show that it runs.

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // onePod is a Prober for which only the server with one number has a weight.

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 func TestCauseOfACheckThatSelectsARole(t *testing.T) {

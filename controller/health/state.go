@@ -3,7 +3,7 @@ package health
 import (
 	"time"
 
-	"github.com/drover-lb/drover/internal/risefall"
+	"github.com/drover-lb/drover/internal/health/risefall"
 )
 
 // State is the state of a real server according to its probes.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // kubeProxyHeader has the number of ready pods on a node. It omits terminating pods, although kube-proxy still forwards to them.

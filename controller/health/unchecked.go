@@ -1,6 +1,6 @@
 package health
 
-import "github.com/drover-lb/drover/internal/floor"
+import "github.com/drover-lb/drover/internal/health/panicmode"
 
 // keepFloor spares as many servers with [CauseListenerGone] as the floor of a service needs. No check confirms these reports, and the
 // programs may only have moved into containers.
@@ -24,6 +24,6 @@ func (e *Engine) keepFloor(svc *service) {
 		}
 	}
 	for i, in := range append(inService, out...) {
-		in.Spared = serving+i < floor.Size(svc.spec.MinServers, all)
+		in.Spared = serving+i < panicmode.Size(svc.spec.MinServers, all)
 	}
 }

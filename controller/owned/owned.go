@@ -18,8 +18,8 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/ipvs"
-	"github.com/drover-lb/drover/sysctl"
 )
 
 // File is the name of the state file in the state directory.

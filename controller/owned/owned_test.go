@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/ipvs"
 )
 

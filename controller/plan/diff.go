@@ -3,8 +3,8 @@ package plan
 import (
 	"slices"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/config/listdiff"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

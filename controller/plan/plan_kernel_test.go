@@ -16,7 +16,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/golden"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/testutil/golden"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // Neither a reload nor the shutdown waits for standard output that no process reads.

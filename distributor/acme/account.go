@@ -13,11 +13,11 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // accountID identifies the key of an account. It cannot equal the identifier of a certificate, because host names contain no colon.
-func accountID(a *config.ACME) string { return a.ID(accountPrefix + a.Email + ":" + a.KeyID) }
+func accountID(a *distconf.ACME) string { return a.ID(accountPrefix + a.Email + ":" + a.KeyID) }
 
 func newKey() (*ecdsa.PrivateKey, []byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -65,7 +65,7 @@ func (m *Manager) login(ctx context.Context, o *order, verify bool) (acme.Accoun
 
 // previousKey returns the key of the newest registered account at the server of a, or nil. If vacant is true, the account must have the
 // same external binding, and no listener may use it.
-func (m *Manager) previousKey(a *config.ACME, vacant bool) []byte {
+func (m *Manager) previousKey(a *distconf.ACME, vacant bool) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if own := m.state[accountID(a)]; len(own.Key) > 0 && !own.Unregistered {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -26,7 +26,7 @@ const (
 func recordOf(name string) string { return "_acme-challenge." + strings.TrimPrefix(name, "*.") + "." }
 
 // changeRecord adds a TXT record, or removes it. Other values of the record stay, because a name and its wildcard share it.
-func changeRecord(ctx context.Context, d *config.DNSUpdate, record, value string, add bool) error {
+func changeRecord(ctx context.Context, d *distconf.DNSUpdate, record, value string, add bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, dnsTimeout, fmt.Errorf("not finished after %s", dnsTimeout))
 	defer cancel()
 	if len(d.Command) == 0 {
@@ -68,7 +68,7 @@ func readTSIG(path string) (string, error) {
 }
 
 // updateZone sends a dynamic update (RFC 2136) that is signed with TSIG (RFC 8945).
-func updateZone(ctx context.Context, d *config.DNSUpdate, record, value string, add bool) error {
+func updateZone(ctx context.Context, d *distconf.DNSUpdate, record, value string, add bool) error {
 	secret, err := readTSIG(d.KeyFile)
 	if err != nil {
 		return err

@@ -15,11 +15,11 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/host/tooltest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 // startBIND runs a name server for example.com, in which _acme-challenge.alias is an alias into the zone acme.example.net. It returns its
@@ -75,7 +75,7 @@ func TestExampleOfWildcard(t *testing.T) {
 		t.Errorf("records are left: %v", left)
 	}
 
-	d := &config.DNSUpdate{Server: server, KeyName: "acme-key", KeyFile: keyFile, Algorithm: "hmac-sha256"}
+	d := &distconf.DNSUpdate{Server: server, KeyName: "acme-key", KeyFile: keyFile, Algorithm: "hmac-sha256"}
 	if err := changeRecord(t.Context(), d, recordOf("alias.example.com"), "x", true); err != nil ||
 		len(records(server, "alias.acme.example.net.", dns.TypeTXT)) != 1 {
 		t.Errorf("an alias is not followed: %v", err)
@@ -91,7 +91,7 @@ func TestExampleOfWildcard(t *testing.T) {
 
 func TestAliasOfAWildcardIsNotFollowed(t *testing.T) {
 	server, keyFile := startBIND(t)
-	d := &config.DNSUpdate{Server: server, KeyName: "acme-key", KeyFile: keyFile, Algorithm: "hmac-sha256"}
+	d := &distconf.DNSUpdate{Server: server, KeyName: "acme-key", KeyFile: keyFile, Algorithm: "hmac-sha256"}
 	for _, name := range []string{"*.site.example.com", "www.site.example.com"} {
 		for _, add := range []bool{true, false} {
 			err := changeRecord(t.Context(), d, recordOf(name), "x", add)
@@ -109,7 +109,7 @@ func TestUnsignedReplyIsRejected(t *testing.T) {
 			_ = conn.WriteMsg(new(dns.Msg).SetReply(q))
 		}
 	})
-	d := &config.DNSUpdate{Server: l.Addr().String(), KeyName: "k", KeyFile: filetest.Temp(t, "key", newSecret()), Algorithm: "hmac-sha256"}
+	d := &distconf.DNSUpdate{Server: l.Addr().String(), KeyName: "k", KeyFile: filetest.Temp(t, "key", newSecret()), Algorithm: "hmac-sha256"}
 	if err := changeRecord(t.Context(), d, recordOf("example.com"), "x", true); err == nil || !strings.Contains(err.Error(), "not signed") {
 		t.Errorf("got %v", err)
 	}

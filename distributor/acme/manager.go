@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -34,7 +34,7 @@ type Options struct {
 	// Use replaces the certificates in use. The keys are their identifiers. Certificates of earlier settings are included.
 	Use func(map[string]*tls.Certificate)
 	// Covered reports whether a certificate file of the listener covers the name, so that no order is needed.
-	Covered func(l *config.Listener, name string) bool
+	Covered func(l *distconf.Listener, name string) bool
 	// Respond makes the listeners of this node respond to challenges, and returns when they do.
 	Respond func([]Challenge)
 	Log     *slog.Logger
@@ -56,7 +56,7 @@ const (
 // want is a certificate that this node serves.
 type want struct {
 	name string
-	from *config.ACME
+	from *distconf.ACME
 }
 
 // Manager orders, renews and shares the certificates of a distributor.
@@ -104,7 +104,7 @@ func New(o Options) *Manager {
 func (m *Manager) Join(p Peers) { m.peers = p }
 
 // Serve sets the certificates that the listeners of f need. Certificates that are available already are in use when it returns.
-func (m *Manager) Serve(f *config.File) {
+func (m *Manager) Serve(f *distconf.File) {
 	wants := map[string]want{}
 	for i := range f.Listeners {
 		l := &f.Listeners[i]

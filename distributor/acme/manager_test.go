@@ -28,10 +28,10 @@ import (
 	"github.com/letsencrypt/pebble/v2/wfe"
 	"golang.org/x/crypto/acme"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func discardCertificates(map[string]*tls.Certificate) {}
@@ -77,7 +77,7 @@ func (a *authority) site(names string) string {
 func manage(t *testing.T, text string) *Manager {
 	m := New(Options{
 		File: filepath.Join(t.TempDir(), "acme.json"), Use: discardCertificates, Respond: func([]Challenge) {},
-		Covered: func(*config.Listener, string) bool { return false }, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Covered: func(*distconf.Listener, string) bool { return false }, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 	serve(t, m, text)
 	var running sync.WaitGroup
@@ -87,7 +87,7 @@ func manage(t *testing.T, text string) *Manager {
 }
 
 func serve(t *testing.T, m *Manager, text string) {
-	f, err := config.Parse("f", []byte(text))
+	f, err := distconf.Parse("f", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func TestDeactivatedAccountIsReplaced(t *testing.T) {
 	m := manage(t, a.site(testName))
 	settled(t, m)
 	directory := a.URL + wfe.DirectoryPath
-	key, err := decodeKey(m.entry(accountID(&config.ACME{Directory: directory})).Key)
+	key, err := decodeKey(m.entry(accountID(&distconf.ACME{Directory: directory})).Key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +329,7 @@ func TestAccountSurvivesChangedSettings(t *testing.T) {
 	a.keys = fmt.Sprintf(keys, "old@example.com", "kid", file)
 	m := manage(t, a.site(testName))
 	settled(t, m)
-	key, err := decodeKey(m.previousKey(&config.ACME{Directory: a.URL + wfe.DirectoryPath}, false))
+	key, err := decodeKey(m.previousKey(&distconf.ACME{Directory: a.URL + wfe.DirectoryPath}, false))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 // accountPrefix begins the name in the identifier of an account.
 const accountPrefix = "account:"
 
-// nameOf returns the name in an identifier: see [config.ACME.ID].
+// nameOf returns the name in an identifier: see [distconf.ACME.ID].
 func nameOf(id string) string {
 	_, name, _ := strings.Cut(id, " ")
 	return name

@@ -11,7 +11,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // The intervals between two requests for renewal information (RFC 9773, section 4.3).
@@ -38,7 +38,7 @@ func certIDOf(c *x509.Certificate) string {
 }
 
 // askAdvice returns when the server wants a certificate to be renewed, or zero if it offers no such information, and when to ask again.
-func askAdvice(ctx context.Context, from *config.ACME, leaf *x509.Certificate) (renew time.Time, again time.Duration, err error) {
+func askAdvice(ctx context.Context, from *distconf.ACME, leaf *x509.Certificate) (renew time.Time, again time.Duration, err error) {
 	t, err := newTransport(from)
 	if err != nil {
 		return renew, adviceInterval, err

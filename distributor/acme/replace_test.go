@@ -7,7 +7,7 @@ import (
 
 	"github.com/letsencrypt/pebble/v2/wfe"
 
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestForceReplacesAValidCertificate(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The result of a merge does not depend on its order.
@@ -111,7 +111,7 @@ func TestStorage(t *testing.T) {
 func TestAtMostFiveValidationsFailInAnHour(t *testing.T) {
 	var failed []time.Duration
 	for n, at := 0, time.Duration(0); n < 10; n, at = n+1, at+delay(n+1) {
-		for range challengesAfter(n, make([]config.Challenge, 2)) {
+		for range challengesAfter(n, make([]distconf.Challenge, 2)) {
 			failed = append(failed, at)
 		}
 	}

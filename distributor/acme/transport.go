@@ -11,8 +11,8 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -37,7 +37,7 @@ type transport struct {
 	status int        // of that response
 }
 
-func newTransport(a *config.ACME) (*transport, error) {
+func newTransport(a *distconf.ACME) (*transport, error) {
 	t := &transport{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: requestTimeout}}
 	if a.CA != "" {
 		list, err := certfile.Authorities(a.CA, false)
@@ -49,7 +49,7 @@ func newTransport(a *config.ACME) (*transport, error) {
 	return t, nil
 }
 
-func (t *transport) client(a *config.ACME) *acme.Client {
+func (t *transport) client(a *distconf.ACME) *acme.Client {
 	return &acme.Client{
 		Directory: a.Directory, UserAgent: userAgent, PollInterval: pollInterval, PollTimeout: orderTimeout,
 		HTTPClient: &http.Client{Transport: t, Timeout: requestTimeout},

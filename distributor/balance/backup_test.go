@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // A backup server gets requests only while no other server can: all are down or ejected, or have failed the request.
 func TestBackupServers(t *testing.T) {
-	for _, kind := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+	for _, kind := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
 		c := pool(kind, 1, 1, 5)
 		c.Servers[2].Backup = true
 		p := New(c, nil)

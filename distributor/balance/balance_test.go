@@ -10,17 +10,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 const queueTimeout = 5 * time.Second
 
-func pool(kind config.Balance, weights ...int) *config.Pool {
-	c := &config.Pool{Balance: kind, Hash: config.Hash{Factor: 125}, MaxFails: 3, FailTimeout: 10 * time.Second, Queue: 2}
+func pool(kind distconf.Balance, weights ...int) *distconf.Pool {
+	c := &distconf.Pool{Balance: kind, Hash: distconf.Hash{Factor: 125}, MaxFails: 3, FailTimeout: 10 * time.Second, Queue: 2}
 	c.QueueTimeout = queueTimeout
 	for i, w := range weights {
 		a := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 80)
-		c.Servers = append(c.Servers, config.Server{Name: a.String(), Address: a, Weight: w})
+		c.Servers = append(c.Servers, distconf.Server{Name: a.String(), Address: a, Weight: w})
 	}
 	return c
 }
@@ -37,7 +37,7 @@ func pick(t *testing.T, k *Picker, now time.Duration, random, key uint64) int {
 
 func TestRoundRobinTakesTurns(t *testing.T) {
 	for want, weights := range map[string][]int{"0 1 2 0 1 2 0": {1, 1, 1}, "0 0 1 2 0 0 0": {4, 1, 1}, "1 1 1 1 1 1 1": {0, 3}} {
-		k := New(pool(config.RoundRobin, weights...), nil).Picker()
+		k := New(pool(distconf.RoundRobin, weights...), nil).Picker()
 		got := ""
 		for range 7 {
 			i := pick(t, k, 0, 0, 0)
@@ -52,7 +52,7 @@ func TestRoundRobinTakesTurns(t *testing.T) {
 
 func TestSharesFollowWeights(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, kind := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+	for _, kind := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
 		for range 10 {
 			weights, sum := make([]int, 2+rng.IntN(20)), 0
 			for i := range weights {
@@ -76,7 +76,7 @@ func TestSharesFollowWeights(t *testing.T) {
 			for i, n := range got {
 				want := float64(requests) * float64(weights[i]) / float64(sum)
 				chance := 4 * math.Sqrt(want)
-				if off := math.Abs(float64(n)-want) - chance; off > want*map[config.Balance]float64{config.LeastConn: 0.1, config.Hashed: 0.15}[kind] {
+				if off := math.Abs(float64(n)-want) - chance; off > want*map[distconf.Balance]float64{distconf.LeastConn: 0.1, distconf.Hashed: 0.15}[kind] {
 					t.Errorf("%s, weights %v: server %d got %d requests, want %.0f", kind, weights, i, n, want)
 				}
 			}
@@ -99,12 +99,12 @@ func TestRemovedServerMovesOnlyItsKeys(t *testing.T) {
 		}
 		return out
 	}
-	c := pool(config.Hashed, weights...)
+	c := pool(distconf.Hashed, weights...)
 	p := New(c, nil)
 	before := owners(p)
 	p.SetUp(3, false)
 	down := owners(p)
-	fewer := pool(config.Hashed, weights...)
+	fewer := pool(distconf.Hashed, weights...)
 	fewer.Servers = slices.Delete(fewer.Servers, 3, 4)
 	removed := owners(New(fewer, nil))
 	lost, moved := 0, 0
@@ -140,7 +140,7 @@ func TestHashedLoadIsBounded(t *testing.T) {
 			weights[i] = 1 + rng.IntN(4)
 			sum += weights[i]
 		}
-		c := pool(config.Hashed, weights...)
+		c := pool(distconf.Hashed, weights...)
 		k := New(c, nil).Picker()
 		for total := 1; total <= 300; total++ {
 			i := pick(t, k, 0, 0, uint64(rng.IntN(3))) // nearly all hash to the same server
@@ -152,7 +152,7 @@ func TestHashedLoadIsBounded(t *testing.T) {
 }
 
 func TestFailedServerIsEjectedAndRestored(t *testing.T) {
-	for _, kind := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+	for _, kind := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
 		p := New(pool(kind, 1, 1, 1), nil)
 		k := p.Picker()
 		rng := rand.New(rand.NewPCG(7, 8))
@@ -191,7 +191,7 @@ func TestFailedServerIsEjectedAndRestored(t *testing.T) {
 }
 
 func TestServerOnTrialGetsOneRequestAtATime(t *testing.T) {
-	p := New(pool(config.RoundRobin, 1, 1), nil)
+	p := New(pool(distconf.RoundRobin, 1, 1), nil)
 	k := p.Picker()
 	for range 6 {
 		if i := pick(t, k, 0, 0, 0); i == 0 {
@@ -212,7 +212,7 @@ func TestServerOnTrialGetsOneRequestAtATime(t *testing.T) {
 }
 
 func TestServersStayInServiceIfAllFail(t *testing.T) {
-	p := New(pool(config.LeastConn, 1, 1), nil)
+	p := New(pool(distconf.LeastConn, 1, 1), nil)
 	k := p.Picker()
 	for now := range 100 * time.Nanosecond {
 		p.Done(pick(t, k, now, rand.Uint64(), 0), Failed, now)
@@ -234,7 +234,7 @@ func TestServersStayInServiceIfAllFail(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	for _, kind := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+	for _, kind := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
 		c := pool(kind, 1, 5)
 		c.Servers[0].MaxConnections, c.Servers[1].MaxConnections = 2, 3
 		p := New(c, nil)
@@ -259,7 +259,7 @@ func TestLimits(t *testing.T) {
 }
 
 func TestRetryAvoidsFailedServer(t *testing.T) {
-	for _, kind := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+	for _, kind := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
 		k := New(pool(kind, 1, 1), nil).Picker()
 		for range 100 {
 			if i, how := k.Pick(0, rand.Uint64(), rand.Uint64(), 0); i != 1 || how != Picked {
@@ -274,10 +274,10 @@ func TestRetryAvoidsFailedServer(t *testing.T) {
 }
 
 func TestReloadKeepsActiveRequests(t *testing.T) {
-	c := pool(config.Hashed, 1, 1)
+	c := pool(distconf.Hashed, 1, 1)
 	old := New(c, nil)
 	i := pick(t, old.Picker(), 0, 0, 0)
-	next := pool(config.Hashed, 1, 1, 1)
+	next := pool(distconf.Hashed, 1, 1, 1)
 	slices.Reverse(next.Servers)
 	p := New(next, old)
 	if p.Active(2-i) != 1 {
@@ -293,7 +293,7 @@ func TestReloadKeepsActiveRequests(t *testing.T) {
 }
 
 func TestConcurrentLoops(t *testing.T) {
-	c := pool(config.LeastConn, 1, 2, 3)
+	c := pool(distconf.LeastConn, 1, 2, 3)
 	for i := range c.Servers {
 		c.Servers[i].MaxConnections = 2
 	}
@@ -324,7 +324,7 @@ func TestConcurrentLoops(t *testing.T) {
 }
 
 func BenchmarkPick(b *testing.B) {
-	for _, kind := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+	for _, kind := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
 		b.Run(string(kind), func(b *testing.B) {
 			k := New(pool(kind, 1, 2, 3, 1, 2, 3, 1, 2, 3, 1), nil).Picker()
 			b.ReportAllocs()
@@ -350,7 +350,7 @@ func TestLeastConnAvoidsTheBusiestServer(t *testing.T) {
 		{name: "no other server", weights: []int{1, 0}, least: 1000, most: 1000},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			k, rng, got := New(pool(config.LeastConn, c.weights...), nil).Picker(), rand.New(rand.NewPCG(1, 2)), 0
+			k, rng, got := New(pool(distconf.LeastConn, c.weights...), nil).Picker(), rand.New(rand.NewPCG(1, 2)), 0
 			for range 20 {
 				k.Keep(0, 0)
 			}

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/floor"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/health/panicmode"
 )
 
 const (
@@ -129,7 +129,7 @@ func (p *Pool) advanceTrials(now time.Duration) {
 
 // belowFloor reports whether too few servers are in service without one, which may be -1.
 func (p *Pool) belowFloor(without int, now time.Duration) bool {
-	count := floor.Pool{MinServers: p.config.MinServers}
+	count := panicmode.Pool{MinServers: p.config.MinServers}
 	for i, s := range p.servers {
 		switch c := &p.config.Servers[i]; {
 		case c.Backup || c.Fallback || c.Weight == 0 && !c.ReportedDown:
@@ -141,12 +141,12 @@ func (p *Pool) belowFloor(without int, now time.Duration) bool {
 			count.Serving++
 		}
 	}
-	return floor.Decide(count).Held
+	return panicmode.Decide(count).Held
 }
 
 // canSpare reports whether a server may be ejected although it answers some requests. With hashing, that would move sessions.
 func (p *Pool) canSpare(i int, now time.Duration) bool {
-	return p.config.Balance != config.Hashed && !p.belowFloor(i, now)
+	return p.config.Balance != distconf.Hashed && !p.belowFloor(i, now)
 }
 
 // losesSession reports whether a server is ejected for failures that predict the failure of a session's request.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // traffic sends 100 requests per second at random times to a pool of four servers with default settings.
@@ -18,7 +18,7 @@ type traffic struct {
 	ejections int
 }
 
-func newTraffic(kind config.Balance) *traffic {
+func newTraffic(kind distconf.Balance) *traffic {
 	c := pool(kind, 1, 1, 1, 1)
 	c.AdaptiveEjection, c.Timeout = true, time.Minute
 	x := &traffic{Pool: New(c, nil), rng: rand.New(rand.NewPCG(1, 2))}
@@ -78,7 +78,7 @@ func TestEjectionEndsWithItsCause(t *testing.T) {
 
 func TestFloorProtectsServersThatAnswer(t *testing.T) {
 	for minServers, want := range map[int]int{0: 2, 3: 3} {
-		x := newTraffic(config.RoundRobin)
+		x := newTraffic(distconf.RoundRobin)
 		x.config.MinServers = minServers
 		x.run(time.Minute, Unanswered, func(int, Origin) bool {
 			if n := len(x.usable.Load().servers); n < want {
@@ -93,7 +93,7 @@ func TestFloorProtectsServersThatAnswer(t *testing.T) {
 }
 
 func TestClientsThatGiveUpOnAllServersEjectNone(t *testing.T) {
-	x := newTraffic(config.LeastConn)
+	x := newTraffic(distconf.LeastConn)
 	x.run(time.Minute, Doubtful, func(int, Origin) bool { return true })
 	if x.ejections > 0 {
 		t.Errorf("%d ejections", x.ejections)
@@ -101,7 +101,7 @@ func TestClientsThatGiveUpOnAllServersEjectNone(t *testing.T) {
 }
 
 func TestQuietServerKeepsTheSessionsOfOthers(t *testing.T) {
-	x, now := newTraffic(config.LeastConn), time.Hour
+	x, now := newTraffic(distconf.LeastConn), time.Hour
 	failing, other, third := Origin{7, 7, 7}, Origin{8, 8, 8}, Origin{9, 9, 9}
 	for range 6 {
 		x.Fail(0, Unanswered, Attempt{failing, now}, now)
@@ -142,7 +142,7 @@ func TestServerThatFailsFastGetsOnlyItsShare(t *testing.T) {
 }
 
 func TestRoundRobinStartsAnywhere(t *testing.T) {
-	p, rng := New(pool(config.RoundRobin, 1, 1, 2), nil), rand.New(rand.NewPCG(1, 2))
+	p, rng := New(pool(distconf.RoundRobin, 1, 1, 2), nil), rand.New(rand.NewPCG(1, 2))
 	var got [3]int
 	for range 1000 {
 		got[pick(t, p.Picker(), 0, rng.Uint64(), 0)]++
@@ -154,7 +154,7 @@ func TestRoundRobinStartsAnywhere(t *testing.T) {
 
 func TestOnlyTheBeginningOfAnOutageIsBridged(t *testing.T) {
 	const began = 1000 * time.Hour
-	p := New(pool(config.LeastConn, 1), nil)
+	p := New(pool(distconf.LeastConn, 1), nil)
 	if first, later := p.Outage(began), p.Outage(began+time.Minute); first != began+queueTimeout || later != first {
 		t.Errorf("requests wait until %s and %s", first, later)
 	}
@@ -174,7 +174,7 @@ func TestOnlyTheBeginningOfAnOutageIsBridged(t *testing.T) {
 }
 
 func TestOnlyUnansweredRequestsHoardDescriptors(t *testing.T) {
-	p := New(pool(config.LeastConn, 1), nil)
+	p := New(pool(distconf.LeastConn, 1), nil)
 	picked(p.Picker(), 0, 100)
 	p.Answered(0, Attempt{}, time.Second)
 	quiet := p.Hoards(100, time.Hour)
@@ -185,7 +185,7 @@ func TestOnlyUnansweredRequestsHoardDescriptors(t *testing.T) {
 }
 
 func TestWaitingRequestsSpreadAfterAJointRestart(t *testing.T) {
-	x := newTraffic(config.RoundRobin)
+	x := newTraffic(distconf.RoundRobin)
 	x.run(time.Second, Refused, func(int, Origin) bool { return true })
 	x.Accepted(0, x.now)
 	if got := picked(x.picker, x.now, 100); got[0] != 25 {
@@ -210,7 +210,7 @@ func TestQuietServerStaysAvailableToOthers(t *testing.T) {
 
 // An API has one URL, and a monitor occasionally requests another.
 func TestRareRequestsDoNotProtectADeadServer(t *testing.T) {
-	x, failed := newTraffic(config.RoundRobin), 0
+	x, failed := newTraffic(distconf.RoundRobin), 0
 	x.Answered(0, Attempt{Origin{9, 7, 7}, x.now}, x.now)
 	for now := x.now + time.Second; x.ejections == 0; now += 10 * time.Millisecond {
 		a := Attempt{Origin{x.rng.Uint32(), 7, 7}, now}
@@ -224,7 +224,7 @@ func TestRareRequestsDoNotProtectADeadServer(t *testing.T) {
 }
 
 func TestOverloadAdvancesTrials(t *testing.T) {
-	x := newTraffic(config.RoundRobin)
+	x := newTraffic(distconf.RoundRobin)
 	x.run(7*time.Second, Unreachable, func(i int, _ Origin) bool { return i == 0 })
 	if got := x.run(time.Second, Doubtful, nothing); got[0] > 0 {
 		t.Fatalf("the server is not ejected: %v", got)
@@ -235,7 +235,7 @@ func TestOverloadAdvancesTrials(t *testing.T) {
 }
 
 func TestPairReturnsTogether(t *testing.T) {
-	c := pool(config.RoundRobin, 1, 1)
+	c := pool(distconf.RoundRobin, 1, 1)
 	c.AdaptiveEjection = true
 	p := New(c, nil)
 	for i := range 6 {
@@ -248,8 +248,8 @@ func TestPairReturnsTogether(t *testing.T) {
 }
 
 func TestRestartOfAllMembersIsBridged(t *testing.T) {
-	empty, before := pool(config.LeastConn), time.Since(started)
-	p := New(empty, New(empty, New(pool(config.LeastConn, 1), nil)))
+	empty, before := pool(distconf.LeastConn), time.Since(started)
+	p := New(empty, New(empty, New(pool(distconf.LeastConn, 1), nil)))
 	if until := p.Outage(before+time.Hour) - queueTimeout; until < before || until > time.Since(started) {
 		t.Errorf("the members left at %s, but the outage began at %s", before, until)
 	}
@@ -259,7 +259,7 @@ func TestRestartOfAllMembersIsBridged(t *testing.T) {
 }
 
 func TestFailClosedBridgesAnEmptyPool(t *testing.T) {
-	full, empty, before := pool(config.LeastConn, 1), pool(config.LeastConn), time.Since(started)
+	full, empty, before := pool(distconf.LeastConn, 1), pool(distconf.LeastConn), time.Since(started)
 	full.FailClosed, empty.FailClosed = true, true
 	p := New(empty, New(full, nil))
 	until := p.Outage(before)
@@ -292,7 +292,7 @@ func TestTrialLeavesTrafficOnTheBackup(t *testing.T) {
 }
 
 func TestFailClosedBridgesWhileChecksPass(t *testing.T) {
-	c := pool(config.LeastConn, 1)
+	c := pool(distconf.LeastConn, 1)
 	c.FailClosed = true
 	p := New(c, nil)
 	p.SetUp(0, true)
@@ -302,7 +302,7 @@ func TestFailClosedBridgesWhileChecksPass(t *testing.T) {
 }
 
 func TestServerThatAnswersKeepsItsKeys(t *testing.T) {
-	x := newTraffic(config.Hashed)
+	x := newTraffic(distconf.Hashed)
 	x.run(time.Minute, Unanswered, func(i int, _ Origin) bool { return i == 0 && x.rng.IntN(3) == 0 })
 	if x.ejections > 0 {
 		t.Errorf("%d ejections", x.ejections)
@@ -310,7 +310,7 @@ func TestServerThatAnswersKeepsItsKeys(t *testing.T) {
 }
 
 func TestRetryNeedsAnotherServerAndAnEmptyQueue(t *testing.T) {
-	c := pool(config.LeastConn, 1, 1)
+	c := pool(distconf.LeastConn, 1, 1)
 	c.Queue = 1
 	p := New(c, nil)
 	p.Wait()
@@ -331,7 +331,7 @@ func (x *traffic) failRequests(server int, f Fault, age time.Duration) {
 }
 
 func TestOldRequestsAreNoEvidence(t *testing.T) {
-	x := newTraffic(config.RoundRobin)
+	x := newTraffic(distconf.RoundRobin)
 	x.failRequests(0, Unanswered, time.Second) // it has responded since
 	x.failRequests(1, Refused, 0)
 	x.Answered(1, Attempt{Began: x.now - time.Second}, x.now) // it is shutting down
@@ -341,7 +341,7 @@ func TestOldRequestsAreNoEvidence(t *testing.T) {
 }
 
 func TestServerThatJustAnsweredRemainsUseful(t *testing.T) {
-	x := newTraffic(config.RoundRobin)
+	x := newTraffic(distconf.RoundRobin)
 	x.failRequests(0, Unanswered, 0)
 	if x.ejections != 1 || x.picker.Keep(x.now, 0) != Picked {
 		t.Error("the server must be ejected, but keep its sessions")
@@ -354,7 +354,7 @@ func TestServerThatJustAnsweredRemainsUseful(t *testing.T) {
 }
 
 func TestHungServerGetsNoExtraRequests(t *testing.T) {
-	x := newTraffic(config.RoundRobin)
+	x := newTraffic(distconf.RoundRobin)
 	x.now += time.Minute
 	x.failRequests(0, Unanswered, 0)
 	x.Overloaded(x.now)
@@ -396,7 +396,7 @@ func TestServerForARetry(t *testing.T) {
 		"one has many errors":     {func(p *Pool) { p.servers[1].errorRate.Store(allErrors) }, 2},
 		"only the backup is left": {func(p *Pool) { p.SetUp(1, false); p.SetUp(2, false) }, 3},
 	} {
-		servers := pool(config.RoundRobin, 1, 1, 1, 1)
+		servers := pool(distconf.RoundRobin, 1, 1, 1, 1)
 		servers.Servers[3].Backup = true
 		p := New(servers, nil)
 		c.change(p)
@@ -408,7 +408,7 @@ func TestServerForARetry(t *testing.T) {
 
 func TestBudgetForFailedRetries(t *testing.T) {
 	for requests, want := range map[int]int{0: 20, 100: 30, 10_000: 100} {
-		p, retries := New(pool(config.RoundRobin, 1, 1), nil), 0
+		p, retries := New(pool(distconf.RoundRobin, 1, 1), nil), 0
 		for range requests {
 			p.CountRetriable()
 		}

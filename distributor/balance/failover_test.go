@@ -5,12 +5,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func poolFrom(t *testing.T, text string) *Pool {
 	t.Helper()
-	f, err := config.Parse("f", []byte("listeners: [{address: 127.0.0.1, port: 80}]\nroutes: [{pool: p}]\n"+
+	f, err := distconf.Parse("f", []byte("listeners: [{address: 127.0.0.1, port: 80}]\nroutes: [{pool: p}]\n"+
 		"pools: [{name: p, port: 80, "+text+"}]"))
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // filter selects servers of a pool.
@@ -58,7 +58,7 @@ func (p *Pool) search(now time.Duration, of filter, backup bool, failed []int) *
 }
 
 // list fills in the indexes and weights of the servers in u.in.
-func (u *usable) list(servers []config.Server) {
+func (u *usable) list(servers []distconf.Server) {
 	equal := true
 	for i, in := range u.in {
 		if !in {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestOnlyFailedConnectionsAreLapses(t *testing.T) {
@@ -20,7 +20,7 @@ func TestOnlyFailedConnectionsAreLapses(t *testing.T) {
 		{"one lost handshake", Unreachable, true, false},
 		{"no response", Unanswered, false, false},
 	} {
-		p, a := New(pool(config.RoundRobin, 1, 1), nil), Attempt{Began: time.Second}
+		p, a := New(pool(distconf.RoundRobin, 1, 1), nil), Attempt{Began: time.Second}
 		if tc.responds {
 			p.Answered(0, a, 2*time.Second)
 		}

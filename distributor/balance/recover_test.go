@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // eject fails requests to a server until the pool ejects it.
@@ -28,7 +28,7 @@ func picked(k *Picker, now time.Duration, n int) map[int]int {
 	return out
 }
 
-var kinds = []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed}
+var kinds = []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed}
 
 func TestHealthCheckRestoresEjectedServer(t *testing.T) {
 	for _, kind := range kinds {
@@ -95,7 +95,7 @@ func TestAllServersOnTrial(t *testing.T) {
 
 // Results of requests that began before a reload count as well.
 func TestResultsFromBeforeReload(t *testing.T) {
-	c := pool(config.RoundRobin, 1, 1)
+	c := pool(distconf.RoundRobin, 1, 1)
 	old := New(c, nil)
 	p := New(c, old)
 	k := p.Picker()
@@ -112,20 +112,20 @@ func TestResultsFromBeforeReload(t *testing.T) {
 }
 
 func TestReloadChangesMaxFails(t *testing.T) {
-	many := pool(config.RoundRobin, 1, 1)
+	many := pool(distconf.RoundRobin, 1, 1)
 	many.MaxFails = 100
 	old := New(many, nil)
 	for range 50 {
 		old.servers[0].active.Add(1)
 		old.Done(0, Failed, 0)
 	}
-	few := New(pool(config.RoundRobin, 1, 1), old)
+	few := New(pool(distconf.RoundRobin, 1, 1), old)
 	few.servers[0].active.Add(1)
 	few.Done(0, Failed, 0)
 	if got := picked(few.Picker(), 0, 10); got[0] != 0 {
 		t.Errorf("after 51 failures with max_fails: 3, a server got %d of 10 requests", got[0])
 	}
-	never := pool(config.RoundRobin, 1, 1)
+	never := pool(distconf.RoundRobin, 1, 1)
 	never.MaxFails = 0
 	p := New(never, few)
 	if got := picked(p.Picker(), 0, 10); got[0] != 5 || p.State(0, 0) != "up" {
@@ -171,7 +171,7 @@ func TestLastAttempt(t *testing.T) {
 }
 
 func TestEjectionsAreReported(t *testing.T) {
-	p := New(pool(config.RoundRobin, 1, 1), nil)
+	p := New(pool(distconf.RoundRobin, 1, 1), nil)
 	var events []string
 	p.Ejected = func(server int, d time.Duration) { events = append(events, fmt.Sprint("ejected ", server, " for ", d)) }
 	p.Restored = func(server int) { events = append(events, fmt.Sprint("restored ", server)) }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // ring has several points per server on the circle of hash values, in proportion to its weight. A key belongs to the next point, so adding
@@ -29,7 +29,7 @@ func points(servers int) int {
 	return 1000
 }
 
-func newRing(servers []config.Server) ring {
+func newRing(servers []distconf.Server) ring {
 	n, weight := 0, 0
 	for i := range servers {
 		if w := servers[i].Weight; w > 0 && !servers[i].Fallback {

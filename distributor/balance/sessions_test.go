@@ -5,14 +5,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestDrainedServerKeepsItsSessions(t *testing.T) {
-	next := func(old *Pool, timeout time.Duration, s config.Server) *Pool {
-		return New(&config.Pool{Sticky: config.Sticky{DrainTimeout: timeout}, Servers: []config.Server{s, {Socket: "/b", Weight: 1}}}, old)
+	next := func(old *Pool, timeout time.Duration, s distconf.Server) *Pool {
+		return New(&distconf.Pool{Sticky: distconf.Sticky{DrainTimeout: timeout}, Servers: []distconf.Server{s, {Socket: "/b", Weight: 1}}}, old)
 	}
-	in, drained := config.Server{Weight: 1}, config.Server{}
+	in, drained := distconf.Server{Weight: 1}, distconf.Server{}
 	for _, row := range []struct {
 		name string
 		then func(*Pool) *Pool // 20 minutes after the start of a drain of an hour
@@ -23,10 +23,10 @@ func TestDrainedServerKeepsItsSessions(t *testing.T) {
 		{"no timeout", func(p *Pool) *Pool { return next(p, 0, drained) }, 0},
 		{"another drain", func(p *Pool) *Pool { return next(next(p, time.Hour, in), time.Hour, drained) }, 60},
 		{"a failed check", func(p *Pool) *Pool { p.SetUp(0, false); p.SetUp(0, true); return p }, 0},
-		{"a report of its agent", func(p *Pool) *Pool { return next(p, time.Hour, config.Server{ReportedDown: true}) }, 0},
+		{"a report of its agent", func(p *Pool) *Pool { return next(p, time.Hour, distconf.Server{ReportedDown: true}) }, 0},
 		{"a restart", func(*Pool) *Pool { return next(nil, time.Hour, drained) }, 0},
 		{"a stored drain", func(*Pool) *Pool {
-			return next(nil, time.Hour, config.Server{DrainedSince: time.Now().Add(-20 * time.Minute)})
+			return next(nil, time.Hour, distconf.Server{DrainedSince: time.Now().Add(-20 * time.Minute)})
 		}, 40},
 		{"an upgrade", func(old *Pool) *Pool {
 			p := next(nil, time.Hour, drained)

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // minShare is the part of its share that a server gets at the beginning of a slow start.
@@ -30,7 +30,7 @@ const maxDraws = 32
 func (k *Picker) divert(server int, u *usable, now time.Duration, random, key uint64) int {
 	p := k.pool
 	var lots rand.PCG // the selection has used the bits of random and key
-	if p.config.Balance == config.Hashed {
+	if p.config.Balance == distconf.Hashed {
 		lots.Seed(key, 0)
 	} else {
 		lots.Seed(random, 0)

@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestSlowStart(t *testing.T) {
-	for _, method := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
-		pool := func(weights ...int) *config.Pool {
-			c := &config.Pool{Balance: method, SlowStart: time.Hour, Hash: config.Hash{Factor: 10_000}, MaxFails: 1}
+	for _, method := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
+		pool := func(weights ...int) *distconf.Pool {
+			c := &distconf.Pool{Balance: method, SlowStart: time.Hour, Hash: distconf.Hash{Factor: 10_000}, MaxFails: 1}
 			for i, w := range weights {
-				c.Servers = append(c.Servers, config.Server{Address: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i+1)), Weight: w})
+				c.Servers = append(c.Servers, distconf.Server{Address: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i+1)), Weight: w})
 			}
 			return c
 		}
@@ -58,11 +58,11 @@ func TestSlowStart(t *testing.T) {
 
 // A server in its slow start must not get the requests that another one passes on.
 func TestSlowStartOfSeveralServers(t *testing.T) {
-	for _, method := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
-		pool := func(servers int) *config.Pool {
-			c := &config.Pool{Balance: method, SlowStart: time.Hour, Hash: config.Hash{Factor: 10_000}}
+	for _, method := range []distconf.Balance{distconf.LeastConn, distconf.RoundRobin, distconf.Hashed} {
+		pool := func(servers int) *distconf.Pool {
+			c := &distconf.Pool{Balance: method, SlowStart: time.Hour, Hash: distconf.Hash{Factor: 10_000}}
 			for i := range servers {
-				c.Servers = append(c.Servers, config.Server{Address: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i+1)), Weight: 1})
+				c.Servers = append(c.Servers, distconf.Server{Address: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i+1)), Weight: 1})
 			}
 			return c
 		}

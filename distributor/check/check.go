@@ -13,14 +13,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/health/risefall"
 	"github.com/drover-lb/drover/internal/host/exhausted"
-	"github.com/drover-lb/drover/internal/risefall"
 )
 
 // Prober checks a server once. It returns nil if the server is healthy, and otherwise an error with the reason. It is called concurrently,
 // and must return soon after ctx ends. For a Unix socket, server is invalid, and c.Socket has the path.
-type Prober func(ctx context.Context, server netip.AddrPort, c *config.Check) error
+type Prober func(ctx context.Context, server netip.AddrPort, c *distconf.Check) error
 
 // inFlight is the maximum number of concurrent probes.
 const inFlight = 256
@@ -42,12 +42,12 @@ type Checker struct {
 // target is a check of one server address.
 type target struct {
 	server netip.AddrPort
-	check  config.Check
+	check  distconf.Check
 }
 
 // endpoint returns the server as text for the log.
 func (t *target) endpoint() string {
-	return config.Endpoint{Address: t.server, Socket: t.check.Socket}.String()
+	return distconf.Endpoint{Address: t.server, Socket: t.check.Socket}.String()
 }
 
 // state is the state of a target.
@@ -73,14 +73,14 @@ type state struct {
 type use struct {
 	servers map[target][]server
 	set     func(pool, server int, up bool)
-	pools   []config.Pool
+	pools   []distconf.Pool
 }
 
 type server struct{ pool, server int }
 
 // endpoints returns the real servers of all pools. u may be nil.
-func (u *use) endpoints() map[config.Endpoint]bool {
-	out := make(map[config.Endpoint]bool)
+func (u *use) endpoints() map[distconf.Endpoint]bool {
+	out := make(map[distconf.Endpoint]bool)
 	for i := 0; u != nil && i < len(u.pools); i++ {
 		for j := range u.pools[i].Servers {
 			out[u.pools[i].Servers[j].Endpoint()] = true
@@ -96,7 +96,7 @@ func New(ctx context.Context, probe Prober, log *slog.Logger) *Checker {
 
 // Use replaces the configuration whose servers are probed. It calls set for each server with a known state immediately, and then after each
 // change. Servers whose address and check are unchanged keep their state.
-func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
+func (c *Checker) Use(f *distconf.File, set func(pool, server int, up bool)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	u := &use{servers: map[target][]server{}, set: set, pools: f.Pools}
@@ -165,7 +165,7 @@ func (c *Checker) Wait() { c.running.Wait() }
 // preferred reports whether a server is not the fallback address of a name. mu is held.
 func (c *Checker) preferred(s server) bool { return !c.use.pools[s.pool].Servers[s.server].Fallback }
 
-func targets(p *config.Pool, server int) (out []target) {
+func targets(p *distconf.Pool, server int) (out []target) {
 	s := &p.Servers[server]
 	for _, check := range p.Checks {
 		at := netip.AddrPortFrom(cmp.Or(s.CheckAddress, s.Address.Addr()), cmp.Or(s.CheckPort, check.Port, s.Address.Port()))
@@ -203,7 +203,7 @@ func (c *Checker) report(s server) {
 
 // Result is the state of one health check of a real server.
 type Result struct {
-	Check  config.Check
+	Check  distconf.Check
 	Target string // address and port, or Unix socket
 	Track  risefall.Track
 	Reason string        // of the last failure

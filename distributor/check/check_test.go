@@ -13,12 +13,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
-func file(t *testing.T, pools string) *config.File {
+func file(t *testing.T, pools string) *distconf.File {
 	t.Helper()
-	f, err := config.Parse("f.yaml", []byte("listeners: [{address: 127.0.0.1, port: 80}]\npools: ["+pools+"]\nroutes: [{answer: 404}]"))
+	f, err := distconf.Parse("f.yaml", []byte("listeners: [{address: 127.0.0.1, port: 80}]\npools: ["+pools+"]\nroutes: [{answer: 404}]"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestServersGoDownAndComeBack(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var mu sync.Mutex
 		bad, probes := map[string]bool{}, map[string]int{}
-		c := New(ctx, func(_ context.Context, server netip.AddrPort, k *config.Check) error {
+		c := New(ctx, func(_ context.Context, server netip.AddrPort, k *distconf.Check) error {
 			mu.Lock()
 			defer mu.Unlock()
 			key := fmt.Sprintf("%s %s", server, k.Kind)
@@ -100,7 +100,7 @@ func TestUnixSocketsAreProbed(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	asked := make(chan string, 100)
-	c := New(ctx, func(_ context.Context, server netip.AddrPort, k *config.Check) error {
+	c := New(ctx, func(_ context.Context, server netip.AddrPort, k *distconf.Check) error {
 		asked <- fmt.Sprintf("%v %s", server.IsValid(), k.Socket)
 		return errors.New("bad")
 	}, slog.New(slog.DiscardHandler))
@@ -124,11 +124,11 @@ func TestUnixSocketsAreProbed(t *testing.T) {
 // Requests to a mistyped address hang until it is down, whereas one lost probe must not affect a server that has served.
 func TestFirstFailureOfAddedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := New(t.Context(), func(context.Context, netip.AddrPort, *config.Check) error { return errors.New("no reply") },
+		c := New(t.Context(), func(context.Context, netip.AddrPort, *distconf.Check) error { return errors.New("no reply") },
 			slog.New(slog.DiscardHandler))
 		var down []int
 		for _, pool := range []string{"real_servers: [10.0.0.1]", "checks: tcp, real_servers: [10.0.0.1, 10.0.0.2]"} {
-			f, err := config.Parse("", []byte("{listeners: [{address: 0.0.0.0, port: 80}], routes: [{pool: a}], pools: [{name: a, port: 80, "+
+			f, err := distconf.Parse("", []byte("{listeners: [{address: 0.0.0.0, port: 80}], routes: [{pool: a}], pools: [{name: a, port: 80, "+
 				pool+"}]}"))
 			if err != nil {
 				t.Fatal(err)
@@ -148,10 +148,10 @@ func TestFirstFailureAfterAnEmptyPool(t *testing.T) {
 		failClosed, wasEmpty, down bool
 	}{{true, true, false}, {true, false, true}, {false, true, true}} {
 		synctest.Test(t, func(t *testing.T) {
-			c := New(t.Context(), func(context.Context, netip.AddrPort, *config.Check) error { return errors.New("refused") },
+			c := New(t.Context(), func(context.Context, netip.AddrPort, *distconf.Check) error { return errors.New("refused") },
 				slog.New(slog.DiscardHandler))
 			use := func(server string, empty bool) (down *bool) {
-				f, err := config.Parse("", fmt.Appendf(nil, `{listeners: [{address: 0.0.0.0, port: 80}], routes: [{path: /a, pool: a}, {pool: b}],
+				f, err := distconf.Parse("", fmt.Appendf(nil, `{listeners: [{address: 0.0.0.0, port: 80}], routes: [{path: /a, pool: a}, {pool: b}],
 					pools: [{name: a, checks: tcp, fail_closed: %t, real_servers: ['%s:80']}, {name: b, real_servers: ['10.0.0.9:80']}]}`,
 					row.failClosed, server))
 				if err != nil {

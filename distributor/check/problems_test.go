@@ -11,13 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestChecksThatCannotRunAreAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var repaired atomic.Bool
-		c := New(t.Context(), func(context.Context, netip.AddrPort, *config.Check) error {
+		c := New(t.Context(), func(context.Context, netip.AddrPort, *distconf.Check) error {
 			if repaired.Load() {
 				return nil
 			}

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/http1"
 	"github.com/drover-lb/drover/distributor/http1/http1test"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // reader parses requests like the distributor: http1 accepts them, and the router accepts their host and target.
@@ -19,7 +19,7 @@ type reader struct {
 }
 
 func newReader() *reader {
-	return &reader{routes: route.New(&config.File{Listeners: []config.Listener{{Protocol: config.HTTP}}, Routes: []config.Route{{Percent: 100}}})}
+	return &reader{routes: route.New(&distconf.File{Listeners: []distconf.Listener{{Protocol: distconf.HTTP}}, Routes: []distconf.Route{{Percent: 100}}})}
 }
 
 // read returns the requests at the beginning of b, and how the connection continues.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // With TCP_USER_TIMEOUT, the kernel ignores TCP_KEEPCNT: a first probe near the limit would be the only one.

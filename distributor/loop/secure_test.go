@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 )
 
 // echoing sends back all received data.

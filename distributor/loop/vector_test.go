@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 )
 
 // vectorWriter responds to the first data with its content, in a mixture of single writes and vectors, and then closes.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // The first line of a user applies, and line endings do not matter.

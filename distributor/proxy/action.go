@@ -3,10 +3,10 @@ package proxy
 import (
 	"net/http"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // act is the last step. It performs the action of the route.
@@ -23,7 +23,7 @@ func (x *exchange) act() verdict {
 }
 
 func (x *exchange) redirect() {
-	e, ok := x.evaluate(func(q *route.Request, _ *site, rt *config.Route, space []byte) (e evaluation) {
+	e, ok := x.evaluate(func(q *route.Request, _ *site, rt *distconf.Route, space []byte) (e evaluation) {
 		e.text, e.valid = q.AppendLocation(space, rt.Redirect)
 		return e
 	})
@@ -36,7 +36,7 @@ func (x *exchange) redirect() {
 	}
 }
 
-func (x *exchange) answer(a *config.Answer) {
+func (x *exchange) answer(a *distconf.Answer) {
 	r := ownResponse{status: a.Status, contentType: a.ContentType, content: a.Body}
 	if a.Body == "" {
 		x.useErrorPage(&r, false)

@@ -21,10 +21,10 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // users writes an htpasswd file. The password of alice is "wonderland" (bcrypt), and the password of bob is "builder" ({SHA}).
@@ -105,7 +105,7 @@ func TestUsersInTheConfiguration(t *testing.T) {
 			t.Errorf("%s as %q: got %d, want %d", x.path, x.user, got, x.status)
 		}
 	}
-	f, err := config.Parse("f", []byte("{listeners: [{address: 127.0.0.1, port: 80}], pools: [], routes: [{basic_auth: {users: '"+"a:$2y$05$short'}, answer: 200}]}"))
+	f, err := distconf.Parse("f", []byte("{listeners: [{address: 127.0.0.1, port: 80}], pools: [], routes: [{basic_auth: {users: '"+"a:$2y$05$short'}, answer: 200}]}"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,14 +291,14 @@ func TestReloadDuringAuthentication(t *testing.T) {
 
 // All policy settings also work in the specification of a cluster.
 func TestPoliciesOfAReplicatedSpecification(t *testing.T) {
-	own, err := config.Parse(filepath.Join(t.TempDir(), "distributor.yaml"), []byte("distributor: {threads: 1, socket: ''}\ncluster: {name: l1, address: 10.0.0.41, key_file: k, voters: [{name: d1, address: 10.0.0.5}]}"))
+	own, err := distconf.Parse(filepath.Join(t.TempDir(), "distributor.yaml"), []byte("distributor: {threads: 1, socket: ''}\ncluster: {name: l1, address: 10.0.0.41, key_file: k, voters: [{name: d1, address: 10.0.0.5}]}"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	port := free(t)
 	dir := filepath.Dir(users(t))
 	filetest.Replace(t, filepath.Join(dir, "401.html"), "Please log in.\n")
-	shared, err := config.ParseShared(filepath.Join(dir, "distributor.yaml"), fmt.Appendf(nil, `{vips: [10.0.0.100], services: [],
+	shared, err := distconf.ParseShared(filepath.Join(dir, "distributor.yaml"), fmt.Appendf(nil, `{vips: [10.0.0.100], services: [],
 		listeners: [{address: 127.0.0.1, port: %s, basic_auth: htpasswd, max_connections_per_client: 10, max_body_size: 1k,
 			error_pages: {401: 401.html}}],
 		pools: [{name: app, port: %[2]s, real_servers: [127.0.0.1]}, {name: auth, port: %[2]s, real_servers: [127.0.0.1]}],

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // plainRequests returns a function that sends a request over persistent connections to the proxy and to the server. Client and server do

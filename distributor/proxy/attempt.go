@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/exhausted"
 )
 
@@ -29,7 +29,7 @@ type attempt struct {
 	record  *record
 	poolRef // follows reloads whenever a server is chosen
 	preference
-	overrides config.RouteTimeouts
+	overrides distconf.RouteTimeouts
 
 	key      uint64 // for a pool that balances by hash
 	origin   balance.Origin
@@ -74,7 +74,7 @@ func (a *attempt) aim(c *client, s *site, pool int, q *route.Request) {
 	a.client, a.site, a.pool, a.source = c, s, pool, q.Client
 	a.keep, a.avoid, a.session = -1, -1, -1
 	a.origin = originOf(q)
-	if p := a.config(); p.Balance == config.Hashed {
+	if p := a.config(); p.Balance == distconf.Hashed {
 		a.key = q.Key(&p.Hash)
 	}
 }

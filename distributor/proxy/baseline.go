@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/requestwatch"
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/distributor/stats"
-	"github.com/drover-lb/drover/internal/gossip/outcome"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/health/outcome"
 )
 
 // baselineLifetime is how long a baseline lasts after it was last read.
@@ -24,7 +24,7 @@ const maxBaselines = 4
 // matched twice. All event loops share it.
 type baseline struct {
 	id                uint64
-	file              *config.File
+	file              *distconf.File
 	table             *route.Table
 	listeners, routes []*tally                          // by their indexes in file
 	replies           []*tally                          // of the routes' connections on which the client has sent data
@@ -151,7 +151,7 @@ func (t *tally) addClasses(n [6]uint64) {
 }
 
 // talliesOf returns the tallies for a client of a listener; nil without a baseline. With described, the worker's query has its request.
-func (w *worker) talliesOf(l *config.Listener, described bool) (o *tallies) {
+func (w *worker) talliesOf(l *distconf.Listener, described bool) (o *tallies) {
 	for i := range w.host.baselines {
 		switch b := w.host.baselines[i].Load(); {
 		case b == nil:
@@ -165,7 +165,7 @@ func (w *worker) talliesOf(l *config.Listener, described bool) (o *tallies) {
 }
 
 // begin counts the start of a request, and prepends its tallies to next.
-func (b *baseline) begin(l *config.Listener, q *route.Request, described bool, next *tallies) *tallies {
+func (b *baseline) begin(l *distconf.Listener, q *route.Request, described bool, next *tallies) *tallies {
 	index := b.formerListener(l)
 	if index < 0 {
 		return next
@@ -189,7 +189,7 @@ func (b *baseline) begin(l *config.Listener, q *route.Request, described bool, n
 }
 
 // formerListener returns the index of the listener that had the address of l, or otherwise its port; -1 if there is none.
-func (b *baseline) formerListener(l *config.Listener) int {
+func (b *baseline) formerListener(l *distconf.Listener) int {
 	index := -1
 	for i := range b.file.Listeners {
 		if at := b.file.Listeners[i].Address; at == l.Address || index < 0 && at.Port() == l.Address.Port() {
@@ -254,7 +254,7 @@ func (w *worker) countForVerification(rec *record, refused string) {
 }
 
 // countFailedHandshake is like [worker.countForVerification], for a TLS handshake.
-func (w *worker) countFailedHandshake(l *config.Listener, client netip.Addr) {
+func (w *worker) countFailedHandshake(l *distconf.Listener, client netip.Addr) {
 	rec := record{route: -1, status: http.StatusBadRequest, visitor: outcome.AddressOf(client), tallies: w.talliesOf(l, false)}
 	for i := range w.site.file.Listeners {
 		if w.site.file.Listeners[i].Name == l.Name {

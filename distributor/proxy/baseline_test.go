@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/gossip/outcome"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/health/outcome"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestOutcomesByFormerRoute(t *testing.T) {

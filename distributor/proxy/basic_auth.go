@@ -5,15 +5,15 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // setting returns a setting of the route's policy, or the listener's if the route has none.
-func setting[T any](x *exchange, of func(*config.Policy) *T) *T {
-	for _, p := range [...]*config.Policy{x.route.Policy, x.listener.Policy} {
+func setting[T any](x *exchange, of func(*distconf.Policy) *T) *T {
+	for _, p := range [...]*distconf.Policy{x.route.Policy, x.listener.Policy} {
 		if p != nil && of(p) != nil {
 			return of(p)
 		}
@@ -23,7 +23,7 @@ func setting[T any](x *exchange, of func(*config.Policy) *T) *T {
 
 // checkPassword is the step that checks the user name and password.
 func (x *exchange) checkPassword() verdict {
-	b := setting(x, func(p *config.Policy) *config.BasicAuth { return p.BasicAuth })
+	b := setting(x, func(p *distconf.Policy) *distconf.BasicAuth { return p.BasicAuth })
 	if b == nil || !b.Required() {
 		return proceed
 	}

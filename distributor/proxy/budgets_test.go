@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/drover-lb/drover/distributor/loop"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 // untilBlocked calls send until the proxy holds redirects for c and no longer reads from any client. It fails if the proxy buffers

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // clientAuthorities are the CA certificates for client certificates.
@@ -46,11 +46,11 @@ func (a *clientAuthorities) verify(state tls.ConnectionState) error {
 }
 
 // authorities returns the current content of the files of auth.
-func (t *siteTLS) authorities(auth *config.ClientAuth) *clientAuthorities {
+func (t *siteTLS) authorities(auth *distconf.ClientAuth) *clientAuthorities {
 	return *t.clientCAs[[2]string{auth.CA, auth.CRL}].value.Load()
 }
 
-func readClientAuthorities(auth config.ClientAuth) (*clientAuthorities, error) {
+func readClientAuthorities(auth distconf.ClientAuth) (*clientAuthorities, error) {
 	list, err := certfile.Authorities(auth.CA, true)
 	var revoked clientcert.Revocations
 	if auth.CRL != "" {
@@ -69,8 +69,8 @@ func readClientAuthorities(auth config.ClientAuth) (*clientAuthorities, error) {
 }
 
 // requestCertificates makes base, the configuration of a listener, request client certificates for the server names that need them.
-func (t *siteTLS) requestCertificates(l *config.Listener, base *tls.Config) {
-	variants := map[*config.ClientAuth]func() *tls.Config{}
+func (t *siteTLS) requestCertificates(l *distconf.Listener, base *tls.Config) {
+	variants := map[*distconf.ClientAuth]func() *tls.Config{}
 	if l.ClientAuth != nil {
 		variants[l.ClientAuth] = t.verifying(base, l.ClientAuth)
 	}
@@ -89,7 +89,7 @@ func (t *siteTLS) requestCertificates(l *config.Listener, base *tls.Config) {
 }
 
 // verifying returns a function that returns a copy of base that verifies clients with the current content of the CA file.
-func (t *siteTLS) verifying(base *tls.Config, auth *config.ClientAuth) func() *tls.Config {
+func (t *siteTLS) verifying(base *tls.Config, auth *distconf.ClientAuth) func() *tls.Config {
 	type version struct {
 		of  *clientAuthorities
 		tls *tls.Config

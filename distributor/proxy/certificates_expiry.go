@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -46,7 +46,7 @@ func (p *Proxy) CertificateProblems(now time.Time) []problem.Problem {
 	return s.files.tls.expiries(s.file, now)
 }
 
-func (t *siteTLS) expiries(f *config.File, now time.Time) (out []problem.Problem) {
+func (t *siteTLS) expiries(f *distconf.File, now time.Time) (out []problem.Problem) {
 	parsed := t.chains
 	t.chains = make(map[*tls.Certificate][]*x509.Certificate)
 	chainOf := func(pair *tls.Certificate) []*x509.Certificate {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func TestSeverityOfExpiries(t *testing.T) {
@@ -48,7 +48,7 @@ func TestSeverityOfExpiries(t *testing.T) {
 		"CA of a pool":    {listener: good, pool: ", ca: " + file(oldCA), want: "expired critical expired notice"},
 		"client of pools": {listener: good, pool: ", " + pair(oldCA), want: "expired degraded expired notice"},
 	} {
-		f, err := config.Parse("f.yaml", fmt.Appendf(nil, `listeners: [{address: 127.0.0.1, port: 443, protocol: https, certificates: [{%s}]%s}]
+		f, err := distconf.Parse("f.yaml", fmt.Appendf(nil, `listeners: [{address: 127.0.0.1, port: 443, protocol: https, certificates: [{%s}]%s}]
 pools:
   - {name: app, protocol: https, real_servers: ["127.0.0.1:1"], tls: {server_name: app%s}}
   - {name: unused, protocol: https, real_servers: ["127.0.0.1:1"], tls: {server_name: app%[3]s}}

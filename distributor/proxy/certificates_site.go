@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"weak"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // siteTLS has the TLS configurations of a site. They stay the same when their files change.
@@ -23,7 +23,7 @@ type siteTLS struct {
 }
 
 // newSiteTLS reads the certificates and keys that f names. It uses the readable part of damaged files: see [DamagedFiles].
-func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tls.Certificate) (*siteTLS, error) {
+func newSiteTLS(f *distconf.File, keys *ticketKeys, issued *issued, previous []*tls.Certificate) (*siteTLS, error) {
 	t := &siteTLS{
 		listeners: make([]*tls.Config, len(f.Listeners)), served: make([]*servedCertificates, len(f.Listeners)),
 		pools: make([]*upstreamTLS, len(f.Pools)), clientCAs: map[[2]string]*followed[*clientAuthorities]{},
@@ -75,8 +75,8 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 }
 
 // applicationProtocols returns the protocols that a listener negotiates. A tcp listener takes them from its routes.
-func applicationProtocols(f *config.File, listener int) (names []string) {
-	if f.Listeners[listener].Protocol == config.HTTPS {
+func applicationProtocols(f *distconf.File, listener int) (names []string) {
+	if f.Listeners[listener].Protocol == distconf.HTTPS {
 		return []string{"h2", "http/1.1"}
 	}
 	for i := range f.Routes {
@@ -96,7 +96,7 @@ func weakly[A, R any](t *siteTLS, f func(A) (R, error)) func(A) (R, error) {
 }
 
 // upstream returns the configuration for connections to a real server of a pool; nil if they are not encrypted.
-func (t *siteTLS) upstream(pool int, server *config.Server) *tls.Config {
+func (t *siteTLS) upstream(pool int, server *distconf.Server) *tls.Config {
 	u := t.pools[pool]
 	if u == nil {
 		return nil
@@ -126,7 +126,7 @@ func (t *siteTLS) reread(log *slog.Logger) (clients bool) {
 }
 
 // DamagedFiles returns the certificate files of f that can be read only in part. A starting distributor uses that part.
-func DamagedFiles(f *config.File) (out []*certfile.DamageError) {
+func DamagedFiles(f *distconf.File) (out []*certfile.DamageError) {
 	seen := map[string]bool{}
 	add := func(_ any, err error) {
 		if d, ok := errors.AsType[*certfile.DamageError](err); ok && !seen[d.Path] {

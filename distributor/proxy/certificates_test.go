@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 )
 
 // Each client gets a certificate for the requested name: the cheapest one that it supports.

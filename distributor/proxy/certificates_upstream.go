@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // upstreamTLS has the TLS configurations for the real servers of a pool.
 type upstreamTLS struct {
-	byHost   map[string]*tls.Config       // by [config.Server.Host] if the pool has no server_name; "" for all other servers
+	byHost   map[string]*tls.Config       // by [distconf.Server.Host] if the pool has no server_name; "" for all other servers
 	roots    *followed[serverAuthorities] // nil: the authorities of the host
 	pair     *followed[tls.Certificate]
 	sessions sessionCache
@@ -28,7 +28,7 @@ type serverAuthorities struct {
 }
 
 // newUpstreamTLS returns nil for a pool without TLS.
-func newUpstreamTLS(p *config.Pool) (_ *upstreamTLS, err error) {
+func newUpstreamTLS(p *distconf.Pool) (_ *upstreamTLS, err error) {
 	t := p.TLS
 	if t == nil {
 		return nil, nil
@@ -60,7 +60,7 @@ func newUpstreamTLS(p *config.Pool) (_ *upstreamTLS, err error) {
 }
 
 // config returns the configuration for servers with a name, which may be empty if they are not verified.
-func (u *upstreamTLS) config(p *config.Pool, name string) *tls.Config {
+func (u *upstreamTLS) config(p *distconf.Pool, name string) *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS12, CipherSuites: certfile.ClientCipherSuites(), ServerName: name, NextProtos: []string{"http/1.1"},
 		DynamicRecordSizingDisabled: true, ClientSessionCache: &u.sessions,

@@ -16,13 +16,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/host/tooltest"
-	"github.com/drover-lb/drover/internal/logtest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/logtest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 // The server supports only TLS 1.2 with RSA key exchange, has a pinned certificate without alternative names, and renegotiates before each
@@ -56,7 +56,7 @@ func TestOldTLSServer(t *testing.T) {
 		c, err := net.Dial("tcp", server)
 		return err == nil && c.Close() == nil
 	})
-	f, err := config.Parse("f", fmt.Appendf(nil, `
+	f, err := distconf.Parse("f", fmt.Appendf(nil, `
 distributor: {threads: 1}
 listeners: [{address: 127.0.0.1, port: %d}]
 pools: [{name: app, protocol: https, tls: {server_name: app, ca: %s}, real_servers: ["%s"]}]

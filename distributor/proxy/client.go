@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // client is a connection from a client, with the state that outlives its requests. Its handler depends on the protocol.
@@ -20,11 +20,11 @@ type client struct {
 	listener  *listener
 	from      netip.AddrPort
 	opened    time.Duration
-	protocol  config.Protocol // of the listener when the client connected
-	decrypts  bool            // likewise: the listener terminates TLS
-	proxied   bool            // a PROXY protocol header must come first
-	relayedTo *netip.AddrPort // local address of a connection that a replaced process relays; otherwise nil
-	relay     *relay          // non-nil after that header
+	protocol  distconf.Protocol // of the listener when the client connected
+	decrypts  bool              // likewise: the listener terminates TLS
+	proxied   bool              // a PROXY protocol header must come first
+	relayedTo *netip.AddrPort   // local address of a connection that a replaced process relays; otherwise nil
+	relay     *relay            // non-nil after that header
 
 	secure      *hello // nil without TLS
 	certificate *clientcert.Identity
@@ -67,7 +67,7 @@ func (c *client) closed() {
 	}
 }
 
-func (c *client) timeouts() *config.Timeouts { return &c.w.site.file.Timeouts }
+func (c *client) timeouts() *distconf.Timeouts { return &c.w.site.file.Timeouts }
 
 // aged reports whether the connection has reached max_connection_age. That is up to a fifth earlier, depending on the client's port, so
 // that connections that began together do not end together.
@@ -109,7 +109,7 @@ func firstElement(list []byte) []byte {
 
 // reportedAddress returns the address of the client that a trusted proxy at a reports. If that is something else than an address, the
 // result is invalid and matches no condition. The proxy's own address could match routes for internal networks.
-func reportedAddress(h *message.Header, l *config.Listener, a netip.Addr) netip.Addr {
+func reportedAddress(h *message.Header, l *distconf.Listener, a netip.Addr) netip.Addr {
 	// Each proxy appends the address from which it received the request. The last one that is not a trusted proxy is the client.
 	for i := len(h.Fields) - 1; i >= 0; i-- {
 		f := &h.Fields[i]

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // authority is a CA for client certificates; file contains its certificate.

@@ -6,16 +6,16 @@ import (
 	"net/http"
 
 	"github.com/drover-lb/drover/distributor/compress"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // compression has the compression settings for a response: those of the route, and those that the client accepts.
 type compression struct {
-	rules  *config.Compression // nil: no compression
-	coding config.Coding       // "": the client accepts none
-	gzip   bool                // the client also accepts gzip
-	weak   bool                // the client has a cached copy that may have been compressed
+	rules  *distconf.Compression // nil: no compression
+	coding distconf.Coding       // "": the client accepts none
+	gzip   bool                  // the client also accepts gzip
+	weak   bool                  // the client has a cached copy that may have been compressed
 }
 
 const noTransform = "no-transform"
@@ -42,15 +42,15 @@ func (x *exchange) negotiateCompression() {
 		if q > best {
 			best, c.coding = q, coding
 		}
-		c.gzip = c.gzip || q > 0 && coding == config.Gzip
+		c.gzip = c.gzip || q > 0 && coding == distconf.Gzip
 	}
 }
 
 // acceptedWeight returns the client's preference for a coding. "*" only matches gzip: clients that send it rarely decode anything else.
-func acceptedWeight(h *message.Header, coding config.Coding) (q int) {
+func acceptedWeight(h *message.Header, coding distconf.Coding) (q int) {
 	for i := range h.Fields {
 		f := &h.Fields[i]
-		if f.Is("Accept-Encoding") && (coding == config.Gzip || compress.Names(f.Value, string(coding))) {
+		if f.Is("Accept-Encoding") && (coding == distconf.Gzip || compress.Names(f.Value, string(coding))) {
 			q = max(q, compress.Accepts(f.Value, string(coding)))
 		}
 	}
@@ -122,7 +122,7 @@ func (x *exchange) selectEncoder(r *message.Response) bool {
 	}
 	e := pool.Encoder(string(c.coding), shared, x.trip.streams)
 	if e == nil && c.gzip {
-		c.coding = config.Gzip
+		c.coding = distconf.Gzip
 		e = pool.Encoder(string(c.coding), shared, x.trip.streams)
 	}
 	if e != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/accesslog"
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/directreturn"
 )
 
@@ -73,8 +73,8 @@ func (w *worker) adopt(id uint64, n *directNote) {
 	w.directFlows[id] = f
 	f.counts.open.Add(1)
 	d.record.began -= max(time.Since(n.began), 0)
-	d.record.route = int32(slices.IndexFunc(s.file.Routes, func(r config.Route) bool { return r.Name == n.route }))
-	entry := accesslog.Request{Time: n.began, Client: n.client, Protocol: string(config.TLS), ServerName: []byte(n.serverName)}
+	d.record.route = int32(slices.IndexFunc(s.file.Routes, func(r distconf.Route) bool { return r.Name == n.route }))
+	entry := accesslog.Request{Time: n.began, Client: n.client, Protocol: string(distconf.TLS), ServerName: []byte(n.serverName)}
 	if d.listener != nil {
 		entry.Listener = d.listener.config().Name
 		d.countConnection()
@@ -100,7 +100,7 @@ func (f *directFlow) findServer() {
 		return
 	}
 	a.poolRef = poolRef{s, pool}
-	if member := a.balancer().Index(config.Endpoint{Address: n.server}); member >= 0 {
+	if member := a.balancer().Index(distconf.Endpoint{Address: n.server}); member >= 0 {
 		a.balancer().Adopt(member)
 		a.assign(member)
 		f.unassigned = nil

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/directreturn"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestAgentReachesEveryLoopInEverySession(t *testing.T) {

@@ -1,12 +1,12 @@
 package proxy
 
 import (
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // errorPage returns the error page for a status, or nil. intercepted is true for responses from a server.
-func (x *exchange) errorPage(status int, intercepted bool) *config.ErrorPage {
+func (x *exchange) errorPage(status int, intercepted bool) *distconf.ErrorPage {
 	if status < 400 || x.grpc {
 		return nil
 	}
@@ -19,7 +19,7 @@ func (x *exchange) errorPage(status int, intercepted bool) *config.ErrorPage {
 	return pageOf(x.listener.ErrorPages, status, intercepted)
 }
 
-func pageOf(p *config.ErrorPages, status int, intercepted bool) *config.ErrorPage {
+func pageOf(p *distconf.ErrorPages, status int, intercepted bool) *distconf.ErrorPage {
 	if p == nil || intercepted && !p.Intercept {
 		return nil
 	}

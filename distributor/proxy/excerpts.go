@@ -2,9 +2,9 @@ package proxy
 
 import (
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // excerpts are small sites with one listener, route or server of a previous one, at index 0. Tunnels and responses can last for days, and
@@ -88,18 +88,18 @@ func (e *excerpts) of(k excerptKey) *site {
 	if s := e.sites[k]; s != nil {
 		return s
 	}
-	s, from := &site{file: new(config.File)}, k.site
+	s, from := &site{file: new(distconf.File)}, k.site
 	e.sites[k] = s
 	switch {
 	case k.listener >= 0:
-		s.file.Listeners = []config.Listener{from.file.Listeners[k.listener]}
+		s.file.Listeners = []distconf.Listener{from.file.Listeners[k.listener]}
 		s.identity = &identityFields{ofListener: []fieldNames{from.identity.ofListener[k.listener]}}
 	case k.route >= 0:
-		s.file.Routes = []config.Route{from.file.Routes[k.route]}
+		s.file.Routes = []distconf.Route{from.file.Routes[k.route]}
 	case k.pool >= 0:
-		s.file.Pools = []config.Pool{from.file.Pools[k.pool]}
+		s.file.Pools = []distconf.Pool{from.file.Pools[k.pool]}
 		p := &s.file.Pools[0]
-		p.Servers = []config.Server{p.Servers[k.member]}
+		p.Servers = []distconf.Server{p.Servers[k.member]}
 		s.pools, s.queues = []*balance.Pool{from.pools[k.pool].Excerpt(p, k.member)}, []*queue{from.queues[k.pool]}
 		e.watch(s)
 	}
@@ -109,7 +109,7 @@ func (e *excerpts) of(k excerptKey) *site {
 // detach returns a removed pool in a site of its own, from which its remaining requests can still choose servers.
 func (p poolRef) detach() poolRef {
 	s := &site{
-		file: &config.File{Pools: []config.Pool{*p.config()}}, queues: []*queue{p.queue()}, sessions: []*sessions{p.site.sessions[p.pool]},
+		file: &distconf.File{Pools: []distconf.Pool{*p.config()}}, queues: []*queue{p.queue()}, sessions: []*sessions{p.site.sessions[p.pool]},
 		files: &files{tls: &siteTLS{pools: []*upstreamTLS{p.site.files.tls.pools[p.pool]}}},
 	}
 	s.pools = []*balance.Pool{balance.New(&s.file.Pools[0], p.balancer())}

@@ -3,9 +3,9 @@ package proxy
 import (
 	"net/netip"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // exchange is one request and its response. It has all state of the request, and each request starts with a new value. Its downstream is
@@ -23,9 +23,9 @@ type exchange struct {
 
 	// The configuration is that at the arrival of the request, even after a reload.
 	site          *site
-	listener      *config.Listener
+	listener      *distconf.Listener
 	listenerIndex int
-	route         *config.Route // nil before the route step
+	route         *distconf.Route // nil before the route step
 
 	address netip.Addr // of the client, as trusted proxies report it
 	trusted bool       // the connection comes from a trusted proxy

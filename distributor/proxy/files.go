@@ -7,23 +7,23 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/secretfile"
 	"github.com/drover-lb/drover/distributor/passwords"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // files are the files that a configuration names. They can change without a reload.
 type files struct { // by path
 	users  map[string]*followed[*passwords.Users]
-	listed map[*config.BasicAuth]*passwords.Users // users in the configuration itself
-	tls    *siteTLS                               // set by newSite
-	pages  map[string]*followed[string]           // error pages
+	listed map[*distconf.BasicAuth]*passwords.Users // users in the configuration itself
+	tls    *siteTLS                                 // set by newSite
+	pages  map[string]*followed[string]             // error pages
 }
 
 // readFiles reads all files. It returns an error for the first invalid one.
-func readFiles(f *config.File) (*files, error) {
+func readFiles(f *distconf.File) (*files, error) {
 	out := &files{
-		users: map[string]*followed[*passwords.Users]{}, listed: map[*config.BasicAuth]*passwords.Users{},
+		users: map[string]*followed[*passwords.Users]{}, listed: map[*distconf.BasicAuth]*passwords.Users{},
 		pages: map[string]*followed[string]{},
 	}
 	for _, path := range f.UserFiles() {
@@ -48,7 +48,7 @@ func readFiles(f *config.File) (*files, error) {
 }
 
 // usersOf returns the users that a route or listener accepts.
-func (f *files) usersOf(b *config.BasicAuth) *passwords.Users {
+func (f *files) usersOf(b *distconf.BasicAuth) *passwords.Users {
 	if b.Users != "" {
 		return f.listed[b]
 	}

@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // maxAuthResponse is the size limit for responses of authentication services, including the header.
@@ -29,7 +29,7 @@ type authRequest struct {
 
 // askAuthService is the step that has an authentication service approve the request.
 func (x *exchange) askAuthService() verdict {
-	f := setting(x, func(p *config.Policy) *config.ForwardAuth { return p.ForwardAuth })
+	f := setting(x, func(p *distconf.Policy) *distconf.ForwardAuth { return p.ForwardAuth })
 	if f == nil || f.Pool < 0 {
 		return proceed
 	}
@@ -63,7 +63,7 @@ var (
 )
 
 // requestForAuthService returns the request for the service. It is valid until the worker builds the next message.
-func (x *exchange) requestForAuthService(f *config.ForwardAuth) *message.Request {
+func (x *exchange) requestForAuthService(f *distconf.ForwardAuth) *message.Request {
 	w, r := x.client.w, &x.client.w.outgoing
 	r.CopyFrom(x.request)
 	r.Method, r.Target = message.Bytes(http.MethodGet), message.Bytes(f.URI)
@@ -89,7 +89,7 @@ func (x *exchange) requestForAuthService(f *config.ForwardAuth) *message.Request
 
 func (x *exchange) appendPathAndQuery(b []byte) []byte {
 	q := &x.client.w.query
-	return q.AppendPart(q.AppendPart(b, &config.Part{Of: config.OfPath}), &config.Part{Of: config.OfQuery})
+	return q.AppendPart(q.AppendPart(b, &distconf.Part{Of: distconf.OfPath}), &distconf.Part{Of: distconf.OfQuery})
 }
 
 // responseHeader implements [requester].
@@ -130,7 +130,7 @@ func (q *authRequest) requestDrained()         {}
 func (q *authRequest) clientBacklog() progress { return progress{} }
 
 // applyAuthResponse continues an approved request, and otherwise sends the response of the service to the client.
-func (x *exchange) applyAuthResponse(f *config.ForwardAuth, q *authRequest) verdict {
+func (x *exchange) applyAuthResponse(f *distconf.ForwardAuth, q *authRequest) verdict {
 	var h message.Header
 	h.Unpack(q.header)
 	if q.status < 300 {
@@ -161,7 +161,7 @@ func (x *exchange) applyAuthResponse(f *config.ForwardAuth, q *authRequest) verd
 }
 
 // adoptIdentity adds the fields of an approving response to the request, where all later readers see them.
-func (x *exchange) adoptIdentity(f *config.ForwardAuth, h *message.Header) {
+func (x *exchange) adoptIdentity(f *distconf.ForwardAuth, h *message.Header) {
 	var lines []byte
 	for _, c := range f.Copy {
 		x.request.RemoveFunc(func(f *message.Field) bool { return message.Alike(f.Name, c.To) && !f.Is("content-length") })

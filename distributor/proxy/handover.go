@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // A replaced process does not close the connections of its clients at once, because that would lose the requests that are on their way.
@@ -28,12 +28,12 @@ type Successor struct {
 
 // clientDescription describes a relayed connection. Processes of different versions exchange it, so it only gets new optional fields.
 type clientDescription struct {
-	From        netip.AddrPort  `json:"from"`
-	Local       netip.AddrPort  `json:"local"`
-	Protocol    config.Protocol `json:"protocol"`
-	Relay       netip.Addr      `json:"relay,omitzero"`
-	Destination netip.AddrPort  `json:"destination,omitzero"`
-	HTTP2       bool            `json:"http2,omitempty"`
+	From        netip.AddrPort    `json:"from"`
+	Local       netip.AddrPort    `json:"local"`
+	Protocol    distconf.Protocol `json:"protocol"`
+	Relay       netip.Addr        `json:"relay,omitzero"`
+	Destination netip.AddrPort    `json:"destination,omitzero"`
+	HTTP2       bool              `json:"http2,omitempty"`
 
 	ServerName string     `json:"server_name,omitempty"`
 	ALPN       string     `json:"alpn,omitempty"`
@@ -66,7 +66,7 @@ func (d *clientDescription) client() (*client, error) {
 	if d.Relay.IsValid() {
 		c.relay = &relay{peer: d.Relay, destination: d.Destination}
 	}
-	if d.Protocol != config.HTTPS {
+	if d.Protocol != distconf.HTTPS {
 		return c, nil
 	}
 	c.secure = &hello{name: []byte(d.ServerName), protocols: []string{d.ALPN}, version: d.Version, requested: d.Requested}
@@ -151,7 +151,7 @@ func (w *worker) takeOver(fd int, c *client, multiplexed bool) {
 }
 
 // serverKey identifies a real server among processes.
-func serverKey(p *config.Pool, member int) string {
+func serverKey(p *distconf.Pool, member int) string {
 	return p.Name + " " + p.Servers[member].Endpoint().String()
 }
 

@@ -3,9 +3,9 @@ package proxy
 import (
 	"net/http"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // checkHeaderLimit is the step that applies header_limit.
@@ -17,7 +17,7 @@ func (x *exchange) checkHeaderLimit() verdict {
 }
 
 // headerFits reports whether the HTTP/1.1 form of a request's header is within a limit.
-func headerFits(r *message.Request, limit *config.HeaderLimit) bool {
+func headerFits(r *message.Request, limit *distconf.HeaderLimit) bool {
 	buffers, used := 1, 0
 	add := func(line int) bool {
 		if used += line; used > limit.Size {

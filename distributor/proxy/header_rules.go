@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // headerChanges are the header rules for a message: first those of the listener, then those of the route.
 type headerChanges struct {
-	rules     [2]*config.HeaderRules
+	rules     [2]*distconf.HeaderRules
 	lines     [2][]byte // header lines to add
 	onSuccess [2][]byte // header lines to add to responses with a status below 400
 }
@@ -26,7 +26,7 @@ func (x *exchange) expandResponseRules() {
 }
 
 // set sets the rules with index i. It appends the lines with placeholders to space, and returns that.
-func (c *headerChanges) set(i int, x *exchange, rules *config.HeaderRules, space []byte) []byte {
+func (c *headerChanges) set(i int, x *exchange, rules *distconf.HeaderRules, space []byte) []byte {
 	if rules == nil {
 		return space
 	}
@@ -39,7 +39,7 @@ func (c *headerChanges) set(i int, x *exchange, rules *config.HeaderRules, space
 }
 
 // headerLines returns the lines that the rules add.
-func (x *exchange) headerLines(rules *config.HeaderRules, space []byte) (lines, used []byte) {
+func (x *exchange) headerLines(rules *distconf.HeaderRules, space []byte) (lines, used []byte) {
 	if rules.Lines != nil {
 		return rules.Lines, space
 	}
@@ -56,18 +56,18 @@ func (x *exchange) headerLines(rules *config.HeaderRules, space []byte) (lines, 
 }
 
 // appendPart appends a text, or the value of a placeholder.
-func (x *exchange) appendPart(b []byte, p *config.Part) []byte {
+func (x *exchange) appendPart(b []byte, p *distconf.Part) []byte {
 	c := x.client
 	switch {
-	case p.Of == config.OfScheme:
+	case p.Of == distconf.OfScheme:
 		return append(b, c.scheme()...)
-	case p.Of == config.OfPort:
+	case p.Of == distconf.OfPort:
 		return strconv.AppendUint(b, uint64(c.listener.Address.Port()), 10)
-	case p.Of == config.OfClient && x.listener.ClientHeader != "":
+	case p.Of == distconf.OfClient && x.listener.ClientHeader != "":
 		return x.forwardedFor().AppendTo(b)
-	case p.Of == config.OfRequestID:
+	case p.Of == distconf.OfRequestID:
 		return append(b, x.requestID()...)
-	case p.Of == config.OfUser:
+	case p.Of == distconf.OfUser:
 		for _, char := range []byte(x.user) {
 			if char >= ' ' && char != 0x7f {
 				b = append(b, char)
@@ -80,8 +80,8 @@ func (x *exchange) appendPart(b []byte, p *config.Part) []byte {
 	return c.w.query.AppendPart(b, p)
 }
 
-func ofCertificate(of config.PartOf) bool {
-	return config.OfCertificateSubject <= of && of <= config.OfCertificatePEM
+func ofCertificate(of distconf.PartOf) bool {
+	return distconf.OfCertificateSubject <= of && of <= distconf.OfCertificatePEM
 }
 
 // add adds header lines to the rules of the route.
@@ -90,7 +90,7 @@ func (c *headerChanges) add(lines []byte) {
 		return
 	}
 	if c.rules[1] == nil {
-		c.rules[1] = &config.HeaderRules{}
+		c.rules[1] = &distconf.HeaderRules{}
 	}
 	c.lines[1] = slices.Concat(c.lines[1], lines)
 }

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // logEjections logs when a server of a pool is ejected after failed requests, and when it is restored.
-func logEjections(p *balance.Pool, c *config.Pool, log *slog.Logger) {
+func logEjections(p *balance.Pool, c *distconf.Pool, log *slog.Logger) {
 	p.Ejected = func(server int, d time.Duration) {
 		log.Warn("a real server was ejected after failed requests", "pool", c.Name, "server", c.Servers[server].Endpoint().String(), "for", d)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestResetsLeaveOtherStreamsOpen(t *testing.T) {

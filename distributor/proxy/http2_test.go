@@ -18,8 +18,8 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"github.com/drover-lb/drover/internal/host/tooltest"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 // h2cBackend starts a server that supports only HTTP/2 without TLS.

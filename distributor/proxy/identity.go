@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // identityFields are the names of the header fields in which the distributor reports who a client is, other than X-Forwarded-*: those of
@@ -44,9 +44,9 @@ func (names *fieldNames) add(more ...string) {
 // clients, and are only replaced on routes that set them.
 func isCredential(name string) bool { return name == "authorization" || name == "cookie" }
 
-func identityFieldsOf(f *config.File) *identityFields {
+func identityFieldsOf(f *distconf.File) *identityFields {
 	id := &identityFields{ofPool: make([]fieldNames, len(f.Pools)), ofListener: make([]fieldNames, len(f.Listeners))}
-	eachRoute := func(visit func(listener int, rt *config.Route)) {
+	eachRoute := func(visit func(listener int, rt *distconf.Route)) {
 		for l := range f.Listeners {
 			for i := range f.Routes {
 				if f.Listeners[l].Protocol.Requests() && f.Fits(&f.Routes[i], l) {
@@ -55,7 +55,7 @@ func identityFieldsOf(f *config.File) *identityFields {
 			}
 		}
 	}
-	eachRoute(func(l int, rt *config.Route) {
+	eachRoute(func(l int, rt *distconf.Route) {
 		names := identityFieldsOfRoute(&f.Listeners[l], rt)
 		id.ofListener[l].add(names...)
 		if rt.Pool >= 0 {
@@ -65,12 +65,12 @@ func identityFieldsOf(f *config.File) *identityFields {
 			id.ofPool[pool].add(names...)
 		}
 	})
-	eachRoute(func(_ int, rt *config.Route) {
+	eachRoute(func(_ int, rt *distconf.Route) {
 		if rt.Mirror != nil {
 			id.ofPool[rt.Mirror.Pool].add(id.ofPool[rt.Pool]...)
 		}
 	})
-	eachRoute(func(l int, rt *config.Route) {
+	eachRoute(func(l int, rt *distconf.Route) {
 		if rt.Pool >= 0 {
 			id.ofListener[l].add(id.ofPool[rt.Pool]...)
 		}
@@ -85,8 +85,8 @@ func identityFieldsOf(f *config.File) *identityFields {
 }
 
 // authPools returns the pools of the authentication services of a listener and a route.
-func authPools(l *config.Listener, rt *config.Route) (pools []int) {
-	for _, p := range [...]*config.Policy{l.Policy, rt.Policy} {
+func authPools(l *distconf.Listener, rt *distconf.Route) (pools []int) {
+	for _, p := range [...]*distconf.Policy{l.Policy, rt.Policy} {
 		if p != nil && p.ForwardAuth != nil && p.ForwardAuth.Pool >= 0 {
 			pools = append(pools, p.ForwardAuth.Pool)
 		}
@@ -94,9 +94,9 @@ func authPools(l *config.Listener, rt *config.Route) (pools []int) {
 	return pools
 }
 
-func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
+func identityFieldsOfRoute(l *distconf.Listener, rt *distconf.Route) fieldNames {
 	var copied fieldNames
-	for _, p := range [...]*config.Policy{l.Policy, rt.Policy} {
+	for _, p := range [...]*distconf.Policy{l.Policy, rt.Policy} {
 		if p != nil && p.ForwardAuth != nil {
 			for _, f := range p.ForwardAuth.Copy {
 				copied.add(f.To)
@@ -104,11 +104,11 @@ func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
 		}
 	}
 	names := slices.Clone(copied)
-	isIdentity := func(p config.Part) bool {
-		return p.Of == config.OfUser || ofCertificate(p.Of) || p.Of == config.OfHeader && copied.contains([]byte(p.Text))
+	isIdentity := func(p distconf.Part) bool {
+		return p.Of == distconf.OfUser || ofCertificate(p.Of) || p.Of == distconf.OfHeader && copied.contains([]byte(p.Text))
 	}
-	isAddress := func(p config.Part) bool { return p.Of == config.OfClient }
-	for _, rules := range [...]*config.HeaderRules{l.RequestHeaders, rt.RequestHeaders} {
+	isAddress := func(p distconf.Part) bool { return p.Of == distconf.OfClient }
+	for _, rules := range [...]*distconf.HeaderRules{l.RequestHeaders, rt.RequestHeaders} {
 		if rules == nil {
 			continue
 		}

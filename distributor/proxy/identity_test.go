@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestClientsCannotSupplyIdentityFields(t *testing.T) {

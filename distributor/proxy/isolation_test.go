@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/drover-lb/drover/distributor/loop"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 // upload starts a request whose body exceeds the initial window of an HTTP/2 connection.

@@ -17,12 +17,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // issued has the certificates from ACME servers. They change at runtime, and survive a reload.
 type issued struct {
-	certificates atomic.Pointer[map[string]*tls.Certificate] // by [config.ACME.ID]
+	certificates atomic.Pointer[map[string]*tls.Certificate] // by [distconf.ACME.ID]
 	challenges   atomic.Pointer[map[string]*tls.Certificate] // for tls-alpn-01, by name
 	demand       demand                                      // for all certificates, also from files
 	placeholder  func() (tls.Certificate, error)
@@ -36,7 +36,7 @@ func newIssued() *issued {
 }
 
 // of returns the ACME certificates of a listener, except for the names that a file covers.
-func (x *issued) of(l *config.Listener, covered func(name string) bool) (out []tls.Certificate) {
+func (x *issued) of(l *distconf.Listener, covered func(name string) bool) (out []tls.Certificate) {
 	if l.ACME == nil {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (x *issued) validate(c *tls.Config) {
 
 const protocolACME = "acme-tls/1"
 
-// SetIssued sets the certificates from ACME servers, by [config.ACME.ID]. https listeners use them for new connections.
+// SetIssued sets the certificates from ACME servers, by [distconf.ACME.ID]. https listeners use them for new connections.
 func (p *Proxy) SetIssued(list map[string]*tls.Certificate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // keyUpdater builds the records of a TLS 1.3 client (RFC 8446, sections 5.2 and 7), because crypto/tls cannot start a key update.

@@ -15,13 +15,13 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestLimiter(t *testing.T) {
 	t.Parallel()
-	l := &limiter{limit: config.RateLimit{Interval: time.Second, Burst: 3}}
+	l := &limiter{limit: distconf.RateLimit{Interval: time.Second, Burst: 3}}
 	a, b := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	for _, x := range []struct {
 		who  netip.Addr

@@ -3,8 +3,8 @@ package proxy
 import (
 	"net/netip"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // sockets are the listening sockets by address, each with one for every worker.
@@ -30,7 +30,7 @@ func (s sockets) overlaps(at netip.AddrPort) bool {
 }
 
 // listen returns sockets for the addresses of f on which the proxy does not listen yet. It takes them from inherited if possible.
-func (p *Proxy) listen(f *config.File, inherited sockets) (sockets, error) {
+func (p *Proxy) listen(f *distconf.File, inherited sockets) (sockets, error) {
 	var missing []netip.AddrPort
 	for i := range f.Listeners {
 		for _, at := range f.Listeners[i].Addresses() {
@@ -59,7 +59,7 @@ func (p *Proxy) listen(f *config.File, inherited sockets) (sockets, error) {
 }
 
 // useSockets records the sockets of a configuration that is put into effect, and returns the new ones by worker.
-func (p *Proxy) useSockets(f *config.File, opened sockets) (fresh [][]*loop.Listener, changed bool) {
+func (p *Proxy) useSockets(f *distconf.File, opened sockets) (fresh [][]*loop.Listener, changed bool) {
 	fresh = make([][]*loop.Listener, len(p.workers))
 	all := sockets{}
 	for i := range f.Listeners {

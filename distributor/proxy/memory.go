@@ -12,9 +12,9 @@ import (
 
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/distributor/requestwatch"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/host/memlimit"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 const (

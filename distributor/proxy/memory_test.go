@@ -15,10 +15,10 @@ import (
 	"time"
 	"weak"
 
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
-	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/distributor/requestwatch"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // withMemory is like serve, for a process with this many bytes. The heap of the test does not count.

@@ -5,13 +5,13 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // CheckElsewhere is like [Check], but for a host where files of the configuration may be missing or unreadable. It returns those files; all
 // others must be valid.
-func CheckElsewhere(f *config.File) (missing []string, err error) {
+func CheckElsewhere(f *distconf.File) (missing []string, err error) {
 	g := *f
 	lacks := func(path string) bool {
 		if path == "" {
@@ -33,21 +33,21 @@ func CheckElsewhere(f *config.File) (missing []string, err error) {
 	for i := range g.Listeners {
 		l := &g.Listeners[i]
 		given := len(l.Certificates)
-		l.Certificates = slices.DeleteFunc(slices.Clone(l.Certificates), func(c config.Certificate) bool {
+		l.Certificates = slices.DeleteFunc(slices.Clone(l.Certificates), func(c distconf.Certificate) bool {
 			cert, key := lacks(c.Cert), lacks(c.Key)
 			return cert || key
 		})
 		if given > 0 && len(l.Certificates) == 0 {
-			l.Protocol = config.HTTP // without certificates, the TLS settings cannot be checked
+			l.Protocol = distconf.HTTP // without certificates, the TLS settings cannot be checked
 		}
-		incomplete := func(a *config.ClientAuth) bool {
+		incomplete := func(a *distconf.ClientAuth) bool {
 			ca, crl := lacks(a.CA), lacks(a.CRL)
 			return ca || crl
 		}
 		if l.ClientAuth != nil && incomplete(l.ClientAuth) {
 			l.ClientAuth = nil
 		}
-		l.HostAuth = slices.DeleteFunc(slices.Clone(l.HostAuth), func(a config.HostAuth) bool { return incomplete(&a.ClientAuth) })
+		l.HostAuth = slices.DeleteFunc(slices.Clone(l.HostAuth), func(a distconf.HostAuth) bool { return incomplete(&a.ClientAuth) })
 		l.Policy = withoutUsers(l.Policy, lacks)
 		l.ErrorPages = l.ErrorPages.Without(lacks)
 	}
@@ -77,7 +77,7 @@ func CheckElsewhere(f *config.File) (missing []string, err error) {
 }
 
 // withoutUsers removes the password file from a policy if it is missing.
-func withoutUsers(p *config.Policy, lacks func(string) bool) *config.Policy {
+func withoutUsers(p *distconf.Policy, lacks func(string) bool) *distconf.Policy {
 	if p == nil || p.BasicAuth == nil || !lacks(p.BasicAuth.UsersFile) {
 		return p
 	}

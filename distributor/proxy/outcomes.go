@@ -3,8 +3,8 @@ package proxy
 import (
 	"net/http"
 
+	"github.com/drover-lb/drover/distributor/requestwatch"
 	"github.com/drover-lb/drover/distributor/stats"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 const fixServer = requestwatch.FixServer

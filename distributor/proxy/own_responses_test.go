@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/http1"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // Error responses of the distributor are complete and contain the reason. They keep the connection open if another request can follow.

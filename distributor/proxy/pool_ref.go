@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // poolRef is a pool in one version of the configuration. Pools of different versions are the same if they have the same name, and their
@@ -15,7 +15,7 @@ type poolRef struct {
 	pool int
 }
 
-func (p poolRef) config() *config.Pool    { return &p.site.file.Pools[p.pool] }
+func (p poolRef) config() *distconf.Pool  { return &p.site.file.Pools[p.pool] }
 func (p poolRef) balancer() *balance.Pool { return p.site.pools[p.pool] }
 func (p poolRef) queue() *queue           { return p.site.queues[p.pool] }
 

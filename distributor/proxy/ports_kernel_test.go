@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 // Each client that closes first leaves a local port towards the server in TIME_WAIT. New connections reuse such ports, so the number of

@@ -3,9 +3,9 @@ package proxy
 import (
 	"net/netip"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/http1"
 	"github.com/drover-lb/drover/distributor/proxyproto"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 var errProxyHeader = &http1.Error{Status: 400, Reason: "the connection does not begin with a valid PROXY protocol header"}
@@ -34,7 +34,7 @@ func (c *client) readProxyHeader(b []byte) (rest []byte, valid bool) {
 	return b[size:], true
 }
 
-func (ln *listener) config() *config.Listener { return &ln.site.file.Listeners[ln.index] }
+func (ln *listener) config() *distconf.Listener { return &ln.site.file.Listeners[ln.index] }
 
 // destination returns the address to which the client has connected, as a PROXY protocol header reports it.
 func (c *client) destination() netip.AddrPort {

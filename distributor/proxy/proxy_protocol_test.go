@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/proxyproto"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // firstLine is a server that responds with the first line that it receives, without the line end, and closes the connection.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // serve runs a proxy until the test ends. PORT in the configuration is replaced with a free port. serve returns the address of the
@@ -67,9 +67,9 @@ func free(t testing.TB) string {
 	return fmt.Sprint(nettest.Free(t).Port())
 }
 
-func parse(t testing.TB, file string) *config.File {
+func parse(t testing.TB, file string) *distconf.File {
 	t.Helper()
-	f, err := config.Parse("test.yaml", []byte(strings.ReplaceAll(file, "PORT", "1")))
+	f, err := distconf.Parse("test.yaml", []byte(strings.ReplaceAll(file, "PORT", "1")))
 	if err != nil {
 		t.Fatal(err)
 	}

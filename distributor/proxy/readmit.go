@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/http2"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // Some decisions are made once for a connection: its listener and protocol, the PROXY header, the TLS handshake, and the connection limit.
@@ -73,7 +73,7 @@ func (c *client) admissible() bool {
 	if c.listener.site != c.w.site || l.Protocol != c.protocol || within(l.ProxyFrom, peer) != (c.proxied || c.relay != nil) {
 		return false
 	}
-	if l.Protocol == config.TCP && l.TerminatesTLS() != c.decrypts {
+	if l.Protocol == distconf.TCP && l.TerminatesTLS() != c.decrypts {
 		return false
 	}
 	return c.secure == nil || c.secure.version >= l.MinTLSVersion && c.verifyCertificate()

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/accesslog"
+	"github.com/drover-lb/drover/distributor/requestwatch"
 	"github.com/drover-lb/drover/distributor/stats"
-	"github.com/drover-lb/drover/internal/gossip/outcome"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
+	"github.com/drover-lb/drover/internal/health/outcome"
 )
 
 // record has the data about a request or a TCP connection that is logged and counted when it ends.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/accesslog"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // logged has the fields of an access log line that the tests check.

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // TestReloadsAndShutdownLoseNoRequest has clients send requests continuously during reloads and during the shutdown. Their connections may
@@ -103,7 +103,7 @@ func TestStartWithoutListeners(t *testing.T) {
 		t.Fatal(err)
 	}
 	runtest.Start(t, p.Run)
-	for _, next := range []*config.File{f, &empty, f} {
+	for _, next := range []*distconf.File{f, &empty, f} {
 		if err := p.Reload(next); err != nil {
 			t.Fatal(err)
 		}

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"strconv"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // requestFor returns the request for the servers of a pool. It is valid until the worker builds the next message.
@@ -19,7 +19,7 @@ func (x *exchange) requestFor(pool int) *message.Request {
 	r.CopyFrom(x.request)
 	changes, lines := x.requestChanges(w.added[:0])
 	begin := len(lines)
-	var replaced config.ForwardedFields
+	var replaced distconf.ForwardedFields
 	setsHost := false
 	if !changes.none() {
 		r.RemoveFunc(changes.removesFromRequest)
@@ -38,7 +38,7 @@ func (x *exchange) requestFor(pool int) *message.Request {
 			lines = message.AppendLine(lines, "X-Forwarded-Prefix", x.route.StripPrefix)
 		}
 	}
-	if p.Forwarded && replaced&config.Forwarded == 0 {
+	if p.Forwarded && replaced&distconf.Forwarded == 0 {
 		lines = x.appendForwarded(lines)
 	}
 	w.added = changes.appendAdded(lines, 0)
@@ -64,21 +64,21 @@ func (x *exchange) appendMissingHost(b []byte) []byte {
 
 // appendForwardedFields appends the X-Forwarded fields, except those that rules replace or a trusted proxy has sent. out is the
 // request that gets them.
-func (x *exchange) appendForwardedFields(b []byte, out *message.Request, replaced config.ForwardedFields) []byte {
+func (x *exchange) appendForwardedFields(b []byte, out *message.Request, replaced distconf.ForwardedFields) []byte {
 	c, r := x.client, x.request
-	missing := func(f config.ForwardedFields, name string) bool {
+	missing := func(f distconf.ForwardedFields, name string) bool {
 		return replaced&f == 0 && (!x.trusted || !r.Has(name))
 	}
-	if replaced&config.XForwardedFor == 0 {
+	if replaced&distconf.XForwardedFor == 0 {
 		b = x.appendForwardedFor(b, out)
 	}
-	if missing(config.XForwardedProto, "X-Forwarded-Proto") {
+	if missing(distconf.XForwardedProto, "X-Forwarded-Proto") {
 		b = message.AppendLine(b, "X-Forwarded-Proto", c.scheme())
 	}
-	if len(r.Host) > 0 && missing(config.XForwardedHost, "X-Forwarded-Host") {
+	if len(r.Host) > 0 && missing(distconf.XForwardedHost, "X-Forwarded-Host") {
 		b = message.AppendLine(b, "X-Forwarded-Host", r.Host)
 	}
-	if missing(config.XForwardedPort, "X-Forwarded-Port") {
+	if missing(distconf.XForwardedPort, "X-Forwarded-Port") {
 		b = append(x.appendClientPort(append(b, "X-Forwarded-Port: "...)), "\r\n"...)
 	}
 	return b

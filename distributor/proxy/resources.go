@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/internal/fair"
-	"github.com/drover-lb/drover/internal/gossip/outcome"
+	"github.com/drover-lb/drover/internal/health/outcome"
 )
 
 // resources is what all event loops share of this host. It logs when local ports, file descriptors or memory for connections to servers

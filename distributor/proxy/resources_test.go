@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/logtest"
+	"github.com/drover-lb/drover/internal/testutil/logtest"
 )
 
 // TestServeFewFiles is the subprocess of TestClientsWaitForFileDescriptors.

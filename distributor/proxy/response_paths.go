@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // rememberOrigin keeps what rewritePaths needs of the request.
@@ -80,7 +80,7 @@ func urlOfRefresh(value []byte) (start, end int) {
 }
 
 // replacePrefix applies the first rule that matches a URL or a path. It returns nil if none does.
-func replacePrefix(value []byte, rules []config.Replacement) []byte {
+func replacePrefix(value []byte, rules []distconf.Replacement) []byte {
 	for _, rule := range rules {
 		rest, ok := bytes.CutPrefix(value, []byte(rule.From))
 		if !ok || isPath([]byte(rule.From)) && !isPath(value) {
@@ -100,7 +100,7 @@ func isPath(b []byte) bool {
 }
 
 // replaceCookiePath applies the rules to the Path attribute of a cookie. It returns nil if nothing changes.
-func replaceCookiePath(cookie []byte, rules []config.Replacement) []byte {
+func replaceCookiePath(cookie []byte, rules []distconf.Replacement) []byte {
 	if rules == nil {
 		return nil
 	}

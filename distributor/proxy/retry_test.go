@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // listenOnSecondAddress listens on 127.0.0.2. Connections to the same port of 127.0.0.1 are refused, or time out if silent is true.

@@ -5,11 +5,11 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // describe sets q to the request, for conditions, placeholders and hashes.
@@ -24,7 +24,7 @@ func (x *exchange) describe(q *route.Request, r *message.Request) {
 
 // findRoute is the step that selects the route.
 func (x *exchange) findRoute() verdict {
-	e, ok := x.evaluate(func(q *route.Request, s *site, _ *config.Route, _ []byte) (e evaluation) {
+	e, ok := x.evaluate(func(q *route.Request, s *site, _ *distconf.Route, _ []byte) (e evaluation) {
 		e.route, e.refusal = s.routes.Match(q)
 		return e
 	})
@@ -49,7 +49,7 @@ func (x *exchange) misdirected() bool {
 	if x.listener.HostAuth == nil || x.client.secure == nil {
 		return false
 	}
-	host := x.client.w.query.AppendPart(nil, &config.Part{Of: config.OfHost})
+	host := x.client.w.query.AppendPart(nil, &distconf.Part{Of: distconf.OfHost})
 	return x.listener.ClientAuthFor(host) != x.listener.ClientAuthFor(x.client.secure.name)
 }
 
@@ -59,7 +59,7 @@ func (x *exchange) rewrite() verdict {
 	if rt.Pool < 0 || rt.StripPrefix == "" && rt.AddPrefix == "" && rt.Rewrites == nil {
 		return proceed
 	}
-	e, ok := x.evaluate(func(q *route.Request, _ *site, rt *config.Route, space []byte) (e evaluation) {
+	e, ok := x.evaluate(func(q *route.Request, _ *site, rt *distconf.Route, space []byte) (e evaluation) {
 		e.text, e.stripped, e.valid = q.AppendTarget(space, rt)
 		return e
 	})
@@ -81,7 +81,7 @@ const (
 
 // evaluator is a computation that runs regular expressions. It may run on another goroutine, so it must only use its arguments. space is
 // an empty buffer for its text.
-type evaluator func(q *route.Request, s *site, rt *config.Route, space []byte) evaluation
+type evaluator func(q *route.Request, s *site, rt *distconf.Route, space []byte) evaluation
 
 // evaluation is the result of an [evaluator].
 type evaluation struct {

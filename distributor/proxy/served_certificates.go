@@ -11,14 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
 // servedCertificates are the certificates of an https listener. They can change at runtime.
 type servedCertificates struct {
-	listener *config.Listener
+	listener *distconf.Listener
 	issued   *issued
 	current  atomic.Pointer[certificates]
 
@@ -30,7 +30,7 @@ type servedCertificates struct {
 }
 
 // readCertificates reads the certificate files of an https listener. previous are the certificates of the configuration before.
-func readCertificates(l *config.Listener, issued *issued, previous []*tls.Certificate) (*servedCertificates, error) {
+func readCertificates(l *distconf.Listener, issued *issued, previous []*tls.Certificate) (*servedCertificates, error) {
 	s := &servedCertificates{listener: l, issued: issued, standIns: previous}
 	for _, files := range l.Certificates {
 		x, err := followKeyPair(files.Cert, files.Key)
@@ -186,7 +186,7 @@ func (s *servedCertificates) status() (out []CertificateStatus) {
 	return append(out, issued...)
 }
 
-func statusOf(l *config.Listener, source string, pair *tls.Certificate) CertificateStatus {
+func statusOf(l *distconf.Listener, source string, pair *tls.Certificate) CertificateStatus {
 	x := pair.Leaf
 	return CertificateStatus{Listener: l.Name, Names: certfile.Names(x), Source: source, Begins: x.NotBefore, Expires: x.NotAfter, pair: pair}
 }
@@ -202,7 +202,7 @@ func (c *CertificateStatus) title() string {
 
 // CertificateWarnings returns warnings for the certificates in a configuration that have expired or will expire soon, and for its
 // revocation lists.
-func CertificateWarnings(f *config.File, now time.Time) (out []string) {
+func CertificateWarnings(f *distconf.File, now time.Time) (out []string) {
 	for _, auth := range f.ClientAuths() {
 		if a, err := readClientAuthorities(auth); certfile.IgnoreDamage(err) == nil {
 			out = append(out, a.revocations.Warnings(now)...)

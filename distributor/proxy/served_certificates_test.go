@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 )
 
 // issue writes a certificate for a name, which is valid from begin until end, and its private key.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // tlsBackend starts an HTTPS server with the handler h. It returns its port and a file with its certificate for example.com.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // runUntilStopped is like run, but stop returns only when the proxy accepts no more connections.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 const singleRequest = ", single_request: true"

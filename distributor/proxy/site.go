@@ -7,13 +7,13 @@ import (
 	"net/netip"
 
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // site is a configuration with everything derived from it. It is immutable.
 type site struct {
-	file   *config.File
+	file   *distconf.File
 	routes *route.Table
 	pools  []*balance.Pool
 	queues []*queue // by index of the pool
@@ -24,12 +24,12 @@ type site struct {
 	sessions []*sessions // by index of the pool; nil for pools without sticky sessions
 	files    *files
 	identity *identityFields
-	limiters map[*config.RateLimit]*limiter
+	limiters map[*distconf.RateLimit]*limiter
 
 	certificates []*servedCertificates // by index of the listener; nil for listeners without TLS
 }
 
-func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued) (*site, error) {
+func newSite(f *distconf.File, old *site, keys *ticketKeys, issued *issued) (*site, error) {
 	s := &site{file: f, routes: route.New(f), identity: identityFieldsOf(f)}
 	if old != nil {
 		s.files, s.limiters = old.files, old.limiters

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // A read from a TLS connection can return bytes beyond a spliced chunk. They belong to the next one, even if the client is blocked.

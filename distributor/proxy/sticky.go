@@ -7,8 +7,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // sessions maps the servers of a pool to cookie values. All distributors compute the same values, and they survive a reload.
@@ -18,7 +18,7 @@ type sessions struct {
 }
 
 // sessionsOf returns nil if the pool has no sticky sessions.
-func sessionsOf(p *config.Pool) *sessions {
+func sessionsOf(p *distconf.Pool) *sessions {
 	if p.StickyCookie == "" {
 		return nil
 	}

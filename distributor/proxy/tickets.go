@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -49,7 +49,7 @@ func (k *ticketKeys) set(raw []byte) error {
 }
 
 // from reads the key file that f names, if any. If the source of the keys has changed, it starts with random keys.
-func (k *ticketKeys) from(f *config.File) error {
+func (k *ticketKeys) from(f *distconf.File) error {
 	if path := f.TicketKeyFile; path != "" {
 		b, err := plaintext.ReadFile(path, plaintext.MaxFile)
 		if err != nil {

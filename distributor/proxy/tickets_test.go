@@ -6,7 +6,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // last caches only the most recent session.

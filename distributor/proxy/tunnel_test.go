@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // duplex is a connection whose directions can be closed separately.

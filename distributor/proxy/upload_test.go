@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // slowReader provides n bytes in pieces, with a pause before each piece.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/drover-lb/drover/distributor/accesslog"
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/http1"
 	"github.com/drover-lb/drover/distributor/http2"
 	"github.com/drover-lb/drover/distributor/internal/message"
@@ -16,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // worker is the state of one event loop. It needs no locks.
@@ -96,7 +96,7 @@ type listener struct {
 	index int
 }
 
-func (ln *listener) protocol() config.Protocol { return ln.site.file.Listeners[ln.index].Protocol }
+func (ln *listener) protocol() distconf.Protocol { return ln.site.file.Listeners[ln.index].Protocol }
 
 // use applies a new configuration to new requests.
 func (w *worker) use(s *site) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // Explanation shows why Match returned its result.
@@ -30,7 +30,7 @@ type Miss struct {
 }
 
 // Explain is like Match, but explains the result. It is slower.
-func (t *Table) Explain(f *config.File, r *Request) Explanation {
+func (t *Table) Explain(f *distconf.File, r *Request) Explanation {
 	out := Explanation{Route: -1}
 	if out.Route, out.Refusal = t.Match(r); out.Refusal != None && out.Refusal != NoRoute && out.Refusal != AmbiguousPath {
 		return out
@@ -50,7 +50,7 @@ func (t *Table) Explain(f *config.File, r *Request) Explanation {
 	return out
 }
 
-func (t *Table) explain(f *config.File, r *Request, path []byte) Reading {
+func (t *Table) explain(f *distconf.File, r *Request, path []byte) Reading {
 	out := Reading{Path: strings.ReplaceAll(string(path), string(rune(encodedSlash)), "%2F"), Route: -1}
 	for i := range t.routes {
 		e := entry{Route: &t.routes[i], index: i, share: share(t.routes[i].Percent)}
@@ -68,7 +68,7 @@ func (t *Table) explain(f *config.File, r *Request, path []byte) Reading {
 }
 
 // why describes a condition that does not hold.
-func (e *entry) why(f *config.File, c Condition, r *Request, path string) string {
+func (e *entry) why(f *distconf.File, c Condition, r *Request, path string) string {
 	want := ""
 	for _, x := range f.Conditions(e.Route) {
 		if x.Key == c.String() {

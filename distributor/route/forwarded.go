@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // ReportedClient returns the client that a trusted proxy reports in one line of the listener's client_header, or of X-Forwarded-For. The
 // result is invalid if the line has something other than an address there. Unless it is final, it is the proxy for the preceding line.
-func ReportedClient(l *config.Listener, list []byte, proxy netip.Addr) (client netip.Addr, final bool) {
+func ReportedClient(l *distconf.Listener, list []byte, proxy netip.Addr) (client netip.Addr, final bool) {
 	client = proxy
 	for len(list) > 0 {
 		comma := bytes.LastIndexByte(list, ',')

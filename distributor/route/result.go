@@ -6,22 +6,22 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // Key returns the hash of the request attribute that the pool balances by. Call Match first.
-func (r *Request) Key(h *config.Hash) uint64 {
+func (r *Request) Key(h *distconf.Hash) uint64 {
 	var value []byte
 	ok := false
 	if len(r.Method) > 0 {
 		switch h.By {
-		case config.ByPath:
+		case distconf.ByPath:
 			value, ok = r.path, true
-		case config.ByCookie:
+		case distconf.ByCookie:
 			value, ok = r.Cookie(h.Name, 0)
-		case config.ByHeader:
+		case distconf.ByHeader:
 			value, ok = r.Fields.Field(h.Name, 0)
-		case config.ByClient:
+		case distconf.ByClient:
 		}
 	}
 	if !ok {
@@ -32,12 +32,12 @@ func (r *Request) Key(h *config.Hash) uint64 {
 
 // AppendLocation appends the value of the Location field to dst. Call Match first. It fails if the location needs the host and the request
 // has none, as in HTTP/1.0.
-func (r *Request) AppendLocation(dst []byte, to *config.Redirect) ([]byte, bool) {
+func (r *Request) AppendLocation(dst []byte, to *distconf.Redirect) ([]byte, bool) {
 	begin := len(dst)
 	if to.Regexps != nil && !r.capture(to.Regexps) {
 		return dst, false
 	}
-	if len(r.host) == 0 && slices.ContainsFunc(to.Location, func(p config.Part) bool { return p.Of == config.OfHost }) {
+	if len(r.host) == 0 && slices.ContainsFunc(to.Location, func(p distconf.Part) bool { return p.Of == distconf.OfHost }) {
 		return dst, false
 	}
 	dst = r.appendParts(dst, to.Location)
@@ -50,40 +50,40 @@ func (r *Request) AppendLocation(dst []byte, to *config.Redirect) ([]byte, bool)
 }
 
 // AppendPart appends a text or an attribute of the request to dst. Call Match first. It omits parts that this package does not know.
-func (r *Request) AppendPart(dst []byte, p *config.Part) []byte {
+func (r *Request) AppendPart(dst []byte, p *distconf.Part) []byte {
 	switch p.Of {
-	case config.OfHost:
+	case distconf.OfHost:
 		if bytes.IndexByte(r.host, ':') >= 0 {
 			return append(append(append(dst, '['), r.host...), ']')
 		}
 		return append(dst, r.host...)
-	case config.OfPath:
+	case distconf.OfPath:
 		if len(r.path) == 0 || r.path[0] != '/' {
 			return append(dst, '/') // OPTIONS *
 		}
 		return append(dst, r.path...)
-	case config.OfQuery:
+	case distconf.OfQuery:
 		if len(r.query) > 0 {
 			return append(append(dst, '?'), r.query...)
 		}
-	case config.OfMethod:
+	case distconf.OfMethod:
 		return append(dst, r.Method...)
-	case config.OfClient:
+	case distconf.OfClient:
 		if r.Client.IsValid() {
 			return r.Client.AppendTo(dst)
 		}
 		return append(dst, "unknown"...)
-	case config.OfText:
+	case distconf.OfText:
 		return append(dst, p.Text...)
-	case config.OfHeader:
+	case distconf.OfHeader:
 		if r.Fields != nil {
 			value, _ := r.Fields.Field(p.Text, 0)
 			return append(dst, value...)
 		}
-	case config.OfGroup, config.OfQueryGroup:
+	case distconf.OfGroup, distconf.OfQueryGroup:
 		return r.appendGroup(dst, p)
-	case config.OfScheme, config.OfPort, config.OfUser, config.OfCertificateSubject, config.OfCertificateIssuer, config.OfCertificateSerial,
-		config.OfCertificateFingerprint, config.OfCertificateVerify: // inserted by the proxy
+	case distconf.OfScheme, distconf.OfPort, distconf.OfUser, distconf.OfCertificateSubject, distconf.OfCertificateIssuer, distconf.OfCertificateSerial,
+		distconf.OfCertificateFingerprint, distconf.OfCertificateVerify: // inserted by the proxy
 	}
 	return dst
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestFields(t *testing.T) {
@@ -97,25 +97,25 @@ func TestLocation(t *testing.T) {
 
 func TestKey(t *testing.T) {
 	tab := table(t, "  - {pool: a}\n")
-	key := func(by config.HashBy, name, request string, fields ...string) uint64 {
+	key := func(by distconf.HashBy, name, request string, fields ...string) uint64 {
 		r := get(request, fields...)
 		tab.Match(r)
-		return r.Key(&config.Hash{By: by, Name: name})
+		return r.Key(&distconf.Hash{By: by, Name: name})
 	}
-	client := key(config.ByClient, "", "GET /")
-	if key(config.ByPath, "", "GET /a?b") != key(config.ByPath, "", "HEAD /a") || key(config.ByPath, "", "GET /a") == key(config.ByPath, "", "GET /b") {
+	client := key(distconf.ByClient, "", "GET /")
+	if key(distconf.ByPath, "", "GET /a?b") != key(distconf.ByPath, "", "HEAD /a") || key(distconf.ByPath, "", "GET /a") == key(distconf.ByPath, "", "GET /b") {
 		t.Error("path: the key must depend only on the path")
 	}
-	if key(config.ByCookie, "s", "GET /a", "Cookie: x=1; s=2") != key(config.ByCookie, "s", "GET /b", "Cookie: s=2; y=1") || key(config.ByCookie, "s", "GET /") != client {
+	if key(distconf.ByCookie, "s", "GET /a", "Cookie: x=1; s=2") != key(distconf.ByCookie, "s", "GET /b", "Cookie: s=2; y=1") || key(distconf.ByCookie, "s", "GET /") != client {
 		t.Error("cookie: the key must depend only on the cookie, or on the client if there is no cookie")
 	}
-	if key(config.ByHeader, "X-User", "GET /a", "x-user: 1") == client || key(config.ByHeader, "X-User", "GET /a") != client {
+	if key(distconf.ByHeader, "X-User", "GET /a", "x-user: 1") == client || key(distconf.ByHeader, "X-User", "GET /a") != client {
 		t.Error("header: the key must depend on the header, or on the client if there is no header")
 	}
 }
 
 func TestExplain(t *testing.T) {
-	f, err := config.Parse("f.yaml", []byte(head+`
+	f, err := distconf.Parse("f.yaml", []byte(head+`
   - {listener: 9443, pool: a}
   - {host: [api.example.com, '*.example.org'], pool: a}
   - {path: /admin, answer: 403}

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"regexp"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // AppendTarget appends the request target for the servers of the route. Call Match first. It reports whether a prefix was stripped. It
 // fails if a rewrite results in an invalid path, or in one in which any server could find dot segments, because such a path could leave its
 // intended directory.
-func (r *Request) AppendTarget(dst []byte, to *config.Route) (_ []byte, stripped, ok bool) {
+func (r *Request) AppendTarget(dst []byte, to *distconf.Route) (_ []byte, stripped, ok bool) {
 	if to.StripPrefix == "" && to.AddPrefix == "" && to.Rewrites == nil || len(r.path) == 0 || r.path[0] != '/' {
 		return append(dst, r.Target...), false, true
 	}
@@ -38,7 +38,7 @@ func (r *Request) AppendTarget(dst []byte, to *config.Route) (_ []byte, stripped
 	return dst, stripped, true
 }
 
-func (r *Request) appendRewritten(dst []byte, x *config.Rewrite) ([]byte, bool) {
+func (r *Request) appendRewritten(dst []byte, x *distconf.Rewrite) ([]byte, bool) {
 	begin := len(dst)
 	dst = r.appendParts(dst, x.To)
 	path, _, _ := bytes.Cut(dst[begin:], []byte{'?'})
@@ -97,9 +97,9 @@ func (r *Request) capture(expressions []*regexp.Regexp) bool {
 }
 
 // appendParts appends a path or a URL. Capture groups in its path keep the bytes that the client has sent.
-func (r *Request) appendParts(dst []byte, parts []config.Part) []byte {
+func (r *Request) appendParts(dst []byte, parts []distconf.Part) []byte {
 	for i := range parts {
-		if parts[i].Of != config.OfGroup {
+		if parts[i].Of != distconf.OfGroup {
 			dst = r.AppendPart(dst, &parts[i])
 			continue
 		}
@@ -116,14 +116,14 @@ func (r *Request) appendParts(dst []byte, parts []config.Part) []byte {
 }
 
 // endsSegment reports whether the remaining parts add nothing to the current segment of a path.
-func (c *captured) endsSegment(rest []config.Part) bool {
+func (c *captured) endsSegment(rest []distconf.Part) bool {
 	for i := range rest {
 		var text []byte
 		switch p := &rest[i]; p.Of {
-		case config.OfQuery:
-		case config.OfText:
+		case distconf.OfQuery:
+		case distconf.OfText:
 			text = []byte(p.Text)
-		case config.OfGroup:
+		case distconf.OfGroup:
 			text = c.rawGroup(p)
 		default:
 			return false
@@ -136,7 +136,7 @@ func (c *captured) endsSegment(rest []config.Part) bool {
 }
 
 // rawGroup returns the received bytes of a capture group, with the parameters of its segments.
-func (c *captured) rawGroup(p *config.Part) []byte {
+func (c *captured) rawGroup(p *distconf.Part) []byte {
 	n := (*p.Groups)[c.by]
 	from, to := c.groups[2*n], c.groups[2*n+1]
 	if from < 0 {
@@ -173,13 +173,13 @@ func (c *captured) rawOffset(n int) int {
 }
 
 // appendGroup appends the decoded text of a capture group, percent-encoded again.
-func (r *Request) appendGroup(dst []byte, p *config.Part) []byte {
+func (r *Request) appendGroup(dst []byte, p *distconf.Part) []byte {
 	c := &r.captured
 	n := (*p.Groups)[c.by]
 	if c.groups[2*n] < 0 {
 		return dst // an optional group without a match
 	}
-	return escape(dst, c.path[c.groups[2*n]:c.groups[2*n+1]], p.Of == config.OfQueryGroup)
+	return escape(dst, c.path[c.groups[2*n]:c.groups[2*n+1]], p.Of == distconf.OfQueryGroup)
 }
 
 // escape percent-encodes all characters with a special meaning in a path, or in the value of a query parameter.

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // rewriter returns a function that applies a rewrite to a path. Its result is "rejected" if the request gets 400.
 func rewriter(t testing.TB, expression, to string) func(path string) string {
-	f, err := config.Parse("test.yaml", fmt.Appendf(nil, `{listeners: [{address: 127.0.0.1, port: 80}],
+	f, err := distconf.Parse("test.yaml", fmt.Appendf(nil, `{listeners: [{address: 127.0.0.1, port: 80}],
 		pools: [{name: a, real_servers: ["127.0.0.1:81"]}], routes: [{rewrite: [{regexp: '%s', to: '%s'}], pool: a}]}`, expression, to))
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func FuzzRewrite(f *testing.F) {
 }
 
 func TestTimeLimitAndRawPath(t *testing.T) {
-	f, err := config.Parse("test.yaml", []byte(`{listeners: [{address: 127.0.0.1, port: 80}], pools: [],
+	f, err := distconf.Parse("test.yaml", []byte(`{listeners: [{address: 127.0.0.1, port: 80}], pools: [],
 		routes: [{header: {name: ":path", regexp: '^/%61+\?$'}, answer: 204}]}`))
 	if err != nil {
 		t.Fatal(err)

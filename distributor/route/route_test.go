@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // lines are header fields, one per line.
@@ -48,7 +48,7 @@ routes:
 
 func table(t testing.TB, routes string) *Table {
 	t.Helper()
-	f, err := config.Parse("f.yaml", []byte(head+routes))
+	f, err := distconf.Parse("f.yaml", []byte(head+routes))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -310,10 +310,10 @@ func TestNegatedConditions(t *testing.T) {
 			t.Errorf("TCP connection to %s: route %d, want %d", name, got, want)
 		}
 	}
-	if _, err := config.Parse("f.yaml", []byte(head+"  - {not: {}, pool: a}\n")); err == nil || !strings.Contains(err.Error(), "not: requires a condition") {
+	if _, err := distconf.Parse("f.yaml", []byte(head+"  - {not: {}, pool: a}\n")); err == nil || !strings.Contains(err.Error(), "not: requires a condition") {
 		t.Errorf("an empty group: %v", err)
 	}
-	f, err := config.Parse("f.yaml", []byte(head+"  - {path: /a, not: {client: 10.0.0.0/8}, pool: a}\n  - {path: /a, pool: b}\n  - {path: /a/b, not: {client: 10.0.0.0/8}, pool: c}\n  - {pool: a}\n"))
+	f, err := distconf.Parse("f.yaml", []byte(head+"  - {path: /a, not: {client: 10.0.0.0/8}, pool: a}\n  - {path: /a, pool: b}\n  - {path: /a/b, not: {client: 10.0.0.0/8}, pool: c}\n  - {pool: a}\n"))
 	if err != nil || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].Error(), "routes[2]: can never match") {
 		t.Errorf("%v, warnings %v", err, f.Warnings)
 	}

@@ -3,14 +3,14 @@ package route
 import (
 	"slices"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // maxServerName is the length limit of a DNS name in bytes. It bounds the time that regular expressions spend on a server name.
 const maxServerName = 255
 
 // usesServerNameRegexp reports whether a route or one of its exclusions has server_name_regexp.
-func usesServerNameRegexp(r *config.Route) bool {
+func usesServerNameRegexp(r *distconf.Route) bool {
 	return r.ServerNameRegexp != nil || slices.ContainsFunc(r.Not, usesServerNameRegexp)
 }
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/internal/gossip/outcome"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
+	"github.com/drover-lb/drover/distributor/requestwatch"
+	"github.com/drover-lb/drover/internal/health/outcome"
 )
 
 // Set adds up the counters of a distributor's event loops. It is a [prometheus.Collector].

@@ -4,10 +4,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/requestwatch"
 	"github.com/drover-lb/drover/distributor/route"
-	"github.com/drover-lb/drover/internal/gossip/outcome"
-	"github.com/drover-lb/drover/internal/observe/requestwatch"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/health/outcome"
 )
 
 // Counter is a counter that only increases.
@@ -103,7 +103,7 @@ func (l *Loop) refused(why Reason) *Counter {
 
 // Site has the counters for the listeners, routes and pools of a configuration, with the same indexes.
 type Site struct {
-	file      *config.File
+	file      *distconf.File
 	Listeners []*Listener
 	Routes    []*Requests   // by route: all requests
 	Pools     []*Requests   // by pool: requests to which a server responded
@@ -126,26 +126,26 @@ func (l *Listener) Accept() {
 }
 
 // Use returns the counters for f. Listeners, routes and pools keep their counts if their names are the same as before.
-func (l *Loop) Use(f *config.File) *Site {
+func (l *Loop) Use(f *distconf.File) *Site {
 	old := l.site.Load()
 	if old == nil {
-		old = &Site{file: &config.File{}}
+		old = &Site{file: &distconf.File{}}
 	}
 	s := &Site{file: f}
-	s.Listeners = keep(f.Listeners, old.file.Listeners, old.Listeners, func(l *config.Listener) string { return l.Name })
-	s.Routes = keep(f.Routes, old.file.Routes, old.Routes, func(r *config.Route) string { return r.Name })
-	s.Pools = keep(f.Pools, old.file.Pools, old.Pools, func(p *config.Pool) string { return p.Name })
+	s.Listeners = keep(f.Listeners, old.file.Listeners, old.Listeners, func(l *distconf.Listener) string { return l.Name })
+	s.Routes = keep(f.Routes, old.file.Routes, old.Routes, func(r *distconf.Route) string { return r.Name })
+	s.Pools = keep(f.Pools, old.file.Pools, old.Pools, func(p *distconf.Pool) string { return p.Name })
 	before := make(map[string]int, len(old.file.Pools))
 	for i := range old.file.Pools {
 		before[old.file.Pools[i].Name] = i
 	}
 	for i := range f.Pools {
-		var servers []config.Server
+		var servers []distconf.Server
 		var counters []*Requests
 		if j, known := before[f.Pools[i].Name]; known {
 			servers, counters = old.file.Pools[j].Servers, old.Servers[j]
 		}
-		s.Servers = append(s.Servers, keep(f.Pools[i].Servers, servers, counters, func(s *config.Server) string { return s.Name }))
+		s.Servers = append(s.Servers, keep(f.Pools[i].Servers, servers, counters, func(s *distconf.Server) string { return s.Name }))
 	}
 	l.site.Store(s)
 	return s

@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestBucketsHaveNoGaps(t *testing.T) {
@@ -50,7 +50,7 @@ func TestQuantiles(t *testing.T) {
 }
 
 func TestLoopsAddUp(t *testing.T) {
-	f := &config.File{Listeners: []config.Listener{{Name: "8080"}}, Routes: []config.Route{{Name: "a"}, {Name: "b"}}, Pools: []config.Pool{{Name: "app"}}}
+	f := &distconf.File{Listeners: []distconf.Listener{{Name: "8080"}}, Routes: []distconf.Route{{Name: "a"}, {Name: "b"}}, Pools: []distconf.Pool{{Name: "app"}}}
 	loops := []*Loop{new(Loop), new(Loop)}
 	s := Of(loops...)
 	for i, d := range []time.Duration{time.Millisecond, time.Second} {
@@ -64,7 +64,7 @@ func TestLoopsAddUp(t *testing.T) {
 		l.Spliced.Add(1 << 20)
 	}
 	// A reload drops b and keeps the counters of a.
-	loops[0].Use(&config.File{Routes: []config.Route{{Name: "c"}, {Name: "a"}}}).Routes[1].Answered(503, time.Minute)
+	loops[0].Use(&distconf.File{Routes: []distconf.Route{{Name: "c"}, {Name: "a"}}}).Routes[1].Answered(503, time.Minute)
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(s)
 	families, err := reg.Gather()
@@ -100,7 +100,7 @@ func TestLoopsAddUp(t *testing.T) {
 }
 
 func TestCountingDoesNotAllocate(t *testing.T) {
-	s := new(Loop).Use(&config.File{Routes: []config.Route{{Name: "a"}}})
+	s := new(Loop).Use(&distconf.File{Routes: []distconf.Route{{Name: "a"}}})
 	s.Routes[0].Answered(200, time.Millisecond)
 	if n := testing.AllocsPerRun(100, func() { s.Routes[0].Answered(200, time.Millisecond) }); n != 0 {
 		t.Errorf("%v allocations", n)

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 const oldToken, newToken = "old-0123456789abcdef", "new-0123456789abcdef"

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func authority(t *testing.T, name string, parent *tls.Certificate, permitted ...string) *tls.Certificate {

@@ -14,7 +14,7 @@ import (
 // inspectDirector calls f with each syntax node of package director and the packages below it.
 func inspectDirector(t *testing.T, f func(file string, n ast.Node)) {
 	t.Helper()
-	sourcesBelow(t, "director", func(name, text string) {
+	sourcesBelow(t, "controller/director", func(name, text string) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
@@ -46,7 +46,7 @@ func mentions(e ast.Expr, name string) (found bool) {
 func TestNoPartHoldsItsOwner(t *testing.T) {
 	inspectDirector(t, func(file string, n ast.Node) {
 		part, ok := n.(*ast.TypeSpec)
-		if !ok || path.Dir(file) != "director" || part.Name.Name == "Director" {
+		if !ok || path.Dir(file) != "controller/director" || part.Name.Name == "Director" {
 			return
 		}
 		for _, owner := range []string{"Director", "Specification"} {
@@ -88,7 +88,7 @@ func lateAssignments(f *ast.FuncDecl) (late []string) {
 }
 
 func TestPartsGetTheirInputsAtConstruction(t *testing.T) {
-	const wiring, limit = "director/wiring.go", 6
+	const wiring, limit = "controller/director/wiring.go", 6
 	var functions, late []string
 	inspectDirector(t, func(file string, n ast.Node) {
 		if f, ok := n.(*ast.FuncDecl); ok && file == wiring {
@@ -111,8 +111,8 @@ func TestPartsHaveFewMethods(t *testing.T) {
 			methods[path.Dir(file)+"."+strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")]++
 		}
 	})
-	delete(methods, "director.Director") // the owner of the parts
-	if n := methods["director.Specification"]; n == 0 || n > 25 {
+	delete(methods, "controller/director.Director") // the owner of the parts
+	if n := methods["controller/director.Specification"]; n == 0 || n > 25 {
 		t.Errorf("Specification has %d methods, must have 1 to 25: it only forwards to the packages store and changes", n)
 	}
 	for name, n := range methods {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // CONTRIBUTING.md describes every directory at the top of the tree, and ARCHITECTURE.md names only paths that exist.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // manualReference matches a page or section that a file names outside of a Markdown link: by its path, or as an argument of the doctor's

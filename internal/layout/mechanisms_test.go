@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // mechanisms lists code that exists once, because copies come to disagree.
@@ -24,11 +24,11 @@ var mechanisms = []struct {
 	{`\.LinkSubscribe`, "internal/host/linkwatch", nil},
 	{`\.LinkList\b`, "internal/host/linkwatch", []string{"lab"}},
 	{`/net/udp`, "internal/host/udpsockets", nil},
-	{`\.Sync\(\)|\.Fsync\(`, "internal/host/atomicfile", []string{"cmd/drover/token.go", "lab/uml"}},
+	{`\.Sync\(\)|\.Fsync\(`, "internal/host/atomicfile", []string{"cli/commands/token.go", "lab/uml"}},
 	{`%s,? and %d more|"%d more"`, "internal/plaintext", nil},
 	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},
-	{`Unmarshal\((r|record)\.Value|gossip\.Decoded\[`, "internal/gossip", nil},
-	{`\.Unfit\[(p\.)?group\]`, "director/successors.go", nil},
+	{`Unmarshal\((r|record)\.Value|gossip\.Decoded\[`, "cluster/gossip", nil},
+	{`\.Unfit\[(p\.)?group\]`, "controller/director/successors.go", nil},
 }
 
 func TestMechanismsExistOnce(t *testing.T) {
@@ -62,14 +62,6 @@ func TestMechanismsExistOnce(t *testing.T) {
 	}
 }
 
-func TestCommandsHaveNoBPFPrograms(t *testing.T) {
-	sourcesBelow(t, "cmd", func(name, text string) {
-		if strings.Contains(text, `"github.com/cilium/ebpf/asm"`) {
-			t.Errorf("%s assembles BPF: move that to its component, or to a subject below internal/", name)
-		}
-	})
-}
-
 func TestInternalIsGroupedBySubject(t *testing.T) {
 	const limit = 28
 	if entries, err := os.ReadDir(".."); err != nil || len(entries) > limit {
@@ -79,7 +71,7 @@ func TestInternalIsGroupedBySubject(t *testing.T) {
 
 // One import of a shared package can add megabytes to these programs.
 func TestSmallProgramsHaveFewDependencies(t *testing.T) {
-	forbidden := []string{module + "cmd/internal/api", module + "controller", module + "doctor", "github.com/cilium/ebpf",
+	forbidden := []string{module + "api", module + "controller", module + "api/doctor", "github.com/cilium/ebpf",
 		"github.com/hashicorp/memberlist"}
 	for _, program := range []string{"drover-speaker", "drover-lab"} {
 		const format = `{{.ImportPath}} {{join .Imports " "}}`

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // sourcesBelow calls f with the path and the text of each Go file below a directory of the module, except for tests.
@@ -27,17 +27,17 @@ func sourcesBelow(t *testing.T, dir string, f func(name, text string)) {
 // A route that several daemons serve is defined once, in package routes.
 func TestSharedRoutesAreDefinedOnce(t *testing.T) {
 	route, defined := regexp.MustCompile(`"[A-Z]+ /(v1/[^" ]*|metrics)"`), make(map[string]string)
-	for _, dir := range []string{"cmd/internal/routes", "cmd/drover-director", "cmd/drover-distributor", "cmd/drover-realserver"} {
+	for _, dir := range []string{"api/routes", "controller/server", "distributor/server", "realserver/agent"} {
 		sourcesBelow(t, dir, func(name, text string) {
 			for _, pattern := range route.FindAllString(text, -1) {
 				if other := defined[pattern]; other != "" && other != dir {
-					t.Errorf("%s defines %s, which %s has too: define it only in cmd/internal/routes", name, pattern, other)
+					t.Errorf("%s defines %s, which %s has too: define it only in api/routes", name, pattern, other)
 				}
 				defined[pattern] = dir
 			}
 		})
 	}
-	if defined[`"GET /v1/verdict"`] != "cmd/internal/routes" {
+	if defined[`"GET /v1/verdict"`] != "api/routes" {
 		t.Errorf("the verdict is not among the routes that were found: %v", defined)
 	}
 }
@@ -45,7 +45,7 @@ func TestSharedRoutesAreDefinedOnce(t *testing.T) {
 // Daemons decide about drains and verdicts.
 func TestClientsDoNotDecide(t *testing.T) {
 	decision := regexp.MustCompile(`\b(verdict\.Of\w*|drains\.(Request|NewRequest|RequestFor|NewReport|Start|End|Progress))\b`)
-	sourcesBelow(t, "cmd/drover", func(name, text string) {
+	sourcesBelow(t, "cli", func(name, text string) {
 		if found := decision.FindString(text); found != "" {
 			t.Errorf("%s: found %q; only daemons evaluate drains and verdicts", name, found)
 		}

@@ -6,33 +6,33 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // guarantees has the tests of each row of docs/security.md.
 var guarantees = map[string][]string{
 	"gossip":   {"cluster TestUnknownSendersAreRejected", "cluster TestReplay"},
-	"new keys": {"cmd/drover-director/internal/apiserver TestKeysForInvitedNodesOnly", "cmd/drover TestNewKeyGoesToConfirmedNodes"},
-	"sockets":  {"cmd/internal/app TestSocket", "internal/access/origin TestProtectSocket"},
-	"direct return": {"internal/directreturn/splice TestSocketAdmitsOnlyDistributors",
-		"internal/directreturn/splice TestOnlyOwnSilentSocketsAreAccepted",
-		"internal/directreturn/splice TestOnlyLegitimateAddressesAreTranslated"},
-	"the page":      {"web TestPublicRequests", "web TestPermissions", "internal/access/origin TestOwn"},
-	"removed users": {"web TestPermissions"},
-	"busy clients":  {"web TestSlowRequestsOfOneClient", "web TestStreamsOfOneClient", "web TestIdleConnections"},
-	"scripts":       {"controller/spec TestUsersOfScripts", "controller/health/probe TestScript"},
+	"new keys": {"controller/server/apiserver TestKeysForInvitedNodesOnly", "cli/commands TestNewKeyGoesToConfirmedNodes"},
+	"sockets":  {"internal/daemon/process TestSocket", "internal/access/origin TestProtectSocket"},
+	"direct return": {"realserver/splice TestSocketAdmitsOnlyDistributors",
+		"realserver/splice TestOnlyOwnSilentSocketsAreAccepted",
+		"realserver/splice TestOnlyLegitimateAddressesAreTranslated"},
+	"the page":      {"api/web TestPublicRequests", "api/web TestPermissions", "internal/access/origin TestOwn"},
+	"removed users": {"api/web TestPermissions"},
+	"busy clients":  {"api/web TestSlowRequestsOfOneClient", "api/web TestStreamsOfOneClient", "api/web TestIdleConnections"},
+	"scripts":       {"api/spec TestUsersOfScripts", "controller/health/probe TestScript"},
 	"named files": {"internal/plaintext TestReadFileAcceptsOnlySmallRegularFiles", "controller/health/probe TestEndlessFiles",
 		"cmd/drover-distributor TestCheckOfNamedFiles"},
 	"secret files": {"internal/plaintext TestReadFileAcceptsOnlySmallRegularFiles",
-		"cmd/drover-director/internal/configcheck TestFilesOfChecks", "cmd/drover-distributor TestCheckOfNamedFiles"},
+		"controller/server/configcheck TestFilesOfChecks", "cmd/drover-distributor TestCheckOfNamedFiles"},
 	"temporary files": {"internal/host/atomicfile TestRemoveLeftovers", "cluster TestStartRemovesLeftoversOfKeyFile",
 		"realserver/keyfile TestStartRemovesLeftovers"},
-	"the history":         {"cmd/internal/app TestCaller"},
-	"large files":         {"conf TestErrorsAreLimited", "conf TestDenseDocuments"},
+	"the history":         {"internal/daemon/process TestCaller"},
+	"large files":         {"internal/conf TestErrorsAreLimited", "internal/conf TestDenseDocuments"},
 	"the access log":      {"distributor/accesslog TestOpenFollowsOnlyTrustedLinks", "distributor/accesslog TestControlCharactersAreEscaped"},
 	"requests":            {"distributor/http1 TestFraming"},
 	"authenticated users": {"distributor/proxy TestForwardAuth", "distributor/proxy TestAuthenticationOfGRPC"},
-	"responses":           {"internal/plaintext TestLine", "notify TestResponsesAreOneLine"},
+	"responses":           {"internal/plaintext TestLine", "internal/notify TestResponsesAreOneLine"},
 }
 
 func TestSecurityGuaranteesHaveTests(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/golden"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/golden"
 )
 
 //test:generate -update

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/golden"
+	"github.com/drover-lb/drover/internal/testutil/golden"
 	"github.com/drover-lb/drover/ipvs"
 )
 

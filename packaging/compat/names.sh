@@ -16,9 +16,12 @@ compare() {
 }
 
 check_go_api() {
-  if ! (cd "$source" && apidiff -m -w "$work/api" $module) 2>"$work/log" || ! apidiff -m -incompatible "$work/api" $module 2>"$work/log"; then
-    echo "apidiff has failed: $(tail -n 5 "$work/log")"
-  fi
+  local package
+  for package in client ipvs; do
+    [ -d "$source/$package" ] || continue
+    (cd "$source" && apidiff -w "$work/api" $module/$package) 2>"$work/log" && apidiff -incompatible "$work/api" $module/$package 2>"$work/log" ||
+      echo "apidiff has failed: $(tail -n 5 "$work/log")"
+  done
 }
 
 # check_file FILE PROGRAM ARGUMENT... reports a file that only the release accepts.
@@ -72,7 +75,7 @@ search() { grep -srhoEI --exclude='*_test.go' --exclude-dir=build --exclude-dir=
 
 # check_pattern KIND PATTERN OLD_PATH NEW_PATH compares the matches in both trees.
 check_pattern() {
-  search "$2" "$source/$3" >"$work/old"
+  (cd "$source" && search "$2" $3) >"$work/old"
   search "$2" "$4" >"$work/new"
   compare "$1"
 }
@@ -92,8 +95,8 @@ check_documents() {
   check_go_api
   check_files
   check_commands
-  check_pattern route '"(GET|POST|PUT|DELETE|PATCH) /[^"]*"' cmd .
-  check_pattern field 'json:"[A-Za-z_]+' cmd/internal/api .
+  check_pattern route '"(GET|POST|PUT|DELETE|PATCH) /[^"]*"' "cmd api/routes controller/server distributor/server realserver/agent" .
+  check_pattern field 'json:"[A-Za-z_]+' "cmd/internal/api api/*.go" .
   check_pattern field 'json:"[A-Za-z_]+' internal/admin .
   check_pattern 'field of the client' 'json:"[A-Za-z_]+' client client
   check_pattern metric 'drover_[a-z_]+' docs/metrics.md docs

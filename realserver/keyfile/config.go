@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/tickets"
+	"github.com/drover-lb/drover/cluster/tickets"
+	"github.com/drover-lb/drover/internal/conf"
 )
 
 // Limits and defaults.

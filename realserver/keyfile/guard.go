@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/drover-lb/drover/tickets"
+	"github.com/drover-lb/drover/cluster/tickets"
 )
 
 // WriteTemporary writes random keys if a file is missing, because the server does not start without them. The keys of the pool are then

@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/tickets"
+	"github.com/drover-lb/drover/cluster/tickets"
+	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func read(in string) (*Config, error) {

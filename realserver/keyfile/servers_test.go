@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/host/tooltest"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/tickets"
+	"github.com/drover-lb/drover/cluster/tickets"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 // kinds are servers as Debian has them. In their configurations DIR is a folder, ADDRESS has a port, and KEYS the path of the keys.

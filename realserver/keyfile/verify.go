@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/drover-lb/drover/tickets"
+	"github.com/drover-lb/drover/cluster/tickets"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/tickets"
+	"github.com/drover-lb/drover/cluster/tickets"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func TestVerifyNamesTheCause(t *testing.T) {

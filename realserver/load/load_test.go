@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func read(t *testing.T, in string) (*Config, error) {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/drover-lb/drover/internal/config/secrets"
+	"github.com/drover-lb/drover/internal/conf/secrets"
 	"github.com/drover-lb/drover/internal/host/program"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/host/tooltest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 	"github.com/drover-lb/drover/ipvs/ipvstest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 	ft "github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	ft "github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )

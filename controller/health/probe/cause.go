@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // progress records how far a probe got. HTTP transports dial in their own goroutines.

@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // say returns the address of a server that sends a text, and then waits for the end of the connection.

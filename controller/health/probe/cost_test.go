@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
 // cpu returns the CPU time of this process.

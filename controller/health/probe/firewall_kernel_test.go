@@ -17,10 +17,10 @@ import (
 
 	"github.com/vishvananda/netns"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/dnat"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/lab/firewall"
 )

@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // The gRPC health protocol (grpc/doc/health-checking.md, health.proto) consists of one request and one response with a single field each.

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // maxHeader is the maximum size of a response header, in bytes.

@@ -22,12 +22,12 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
 func TestTLS(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/dnat"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // firstUnprivileged is the lowest port that the kernel may choose as a source.

@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/dnat"
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/internal/plaintext"
 )

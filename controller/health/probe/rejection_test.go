@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 func TestRejections(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // The result of a plain TCP check does not depend on whether the reset of an accepted connection arrives before the check has ended.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/config/secrets"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/secrets"
 )
 
 // unexpectedResponseError is a failure whose text has nothing from the server except for numbers.

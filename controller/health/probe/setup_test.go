@@ -5,9 +5,9 @@ import (
 	"os/user"
 	"testing"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 func TestSetupErrors(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // socket is a non-blocking TCP socket. Its system calls never block, so they bypass the scheduler of the runtime, which would wake its

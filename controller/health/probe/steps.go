@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/conf/checks"
-	"github.com/drover-lb/drover/internal/config/secrets"
+	"github.com/drover-lb/drover/internal/conf/checks"
+	"github.com/drover-lb/drover/internal/conf/secrets"
 )
 
 // maxShown is the number of bytes of an unexpected response that an error shows.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // greeter sends a greeting in two parts, and then echoes lines in upper case.

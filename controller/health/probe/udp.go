@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/config/secrets"
+	"github.com/drover-lb/drover/internal/conf/secrets"
 )
 
 // datagram sends a datagram, and passes received ones to match until it accepts one as the reply.

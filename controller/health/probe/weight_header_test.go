@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 func TestWeightHeader(t *testing.T) {

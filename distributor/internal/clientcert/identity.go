@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // Identity is the verified certificate of a connection. A nil Identity means that the client has none. Attributes are formatted on first
@@ -29,40 +29,40 @@ func New(c *x509.Certificate) *Identity {
 }
 
 // Append appends the value of a placeholder. It contains no control characters.
-func (id *Identity) Append(b []byte, of config.PartOf) []byte {
+func (id *Identity) Append(b []byte, of distconf.PartOf) []byte {
 	switch {
-	case of == config.OfCertificateVerify && id == nil:
+	case of == distconf.OfCertificateVerify && id == nil:
 		return append(b, "NONE"...)
-	case of == config.OfCertificateVerify:
+	case of == distconf.OfCertificateVerify:
 		return append(b, "SUCCESS"...)
 	case id == nil:
 		return b
-	case of == config.OfCertificateSerial:
+	case of == distconf.OfCertificateSerial:
 		return id.certificate.SerialNumber.Append(b, 16)
 	}
 	return append(b, id.attribute(of)...)
 }
 
-func (id *Identity) attribute(of config.PartOf) string {
+func (id *Identity) attribute(of distconf.PartOf) string {
 	c := id.certificate
 	switch of {
-	case config.OfCertificateSubject:
+	case distconf.OfCertificateSubject:
 		if id.subject == "" {
 			id.subject = formatName(c.RawSubject)
 		}
 		return id.subject
-	case config.OfCertificateIssuer:
+	case distconf.OfCertificateIssuer:
 		if id.issuer == "" {
 			id.issuer = formatName(c.RawIssuer)
 		}
 		return id.issuer
-	case config.OfCertificateFingerprint:
+	case distconf.OfCertificateFingerprint:
 		if id.fingerprint == "" {
 			sum := sha256.Sum256(c.Raw)
 			id.fingerprint = hex.EncodeToString(sum[:])
 		}
 		return id.fingerprint
-	case config.OfCertificatePEM:
+	case distconf.OfCertificatePEM:
 		if id.encoded == "" {
 			text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 			id.encoded = strings.ReplaceAll(url.QueryEscape(string(text)), "+", "%20")
@@ -74,14 +74,14 @@ func (id *Identity) attribute(of config.PartOf) string {
 }
 
 // Matches reports whether a condition holds.
-func (id *Identity) Matches(c *config.CertificateCondition) bool {
+func (id *Identity) Matches(c *distconf.CertificateCondition) bool {
 	if id == nil || c.Absent {
 		return id == nil && c.Absent
 	}
-	return id.has(config.OfCertificateSubject, c.Subjects) && id.has(config.OfCertificateIssuer, c.Issuers) &&
-		id.has(config.OfCertificateFingerprint, c.Fingerprints)
+	return id.has(distconf.OfCertificateSubject, c.Subjects) && id.has(distconf.OfCertificateIssuer, c.Issuers) &&
+		id.has(distconf.OfCertificateFingerprint, c.Fingerprints)
 }
 
-func (id *Identity) has(of config.PartOf, allowed []string) bool {
+func (id *Identity) has(of distconf.PartOf, allowed []string) bool {
 	return len(allowed) == 0 || slices.Contains(allowed, id.attribute(of))
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/host/tooltest"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
 func TestSubjectsAsOpenSSLPrintsThem(t *testing.T) {
@@ -36,7 +36,7 @@ func TestSubjectsAsOpenSSLPrintsThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := strings.TrimPrefix(openssl("x509", "-inform", "der", "-in", path, "-noout", "-subject", "-nameopt", "RFC2253"), "subject=")
-		if got := string(New(c).Append(nil, config.OfCertificateSubject)); got != want {
+		if got := string(New(c).Append(nil, distconf.OfCertificateSubject)); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

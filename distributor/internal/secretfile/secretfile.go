@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -32,7 +32,7 @@ const (
 type Set map[string]string
 
 // Of returns the secret files that a configuration names.
-func Of(f *config.File) Set {
+func Of(f *distconf.File) Set {
 	s := Set{f.Distributor.ACMEStorage: storage, f.TicketKeyFile: clusterKey}
 	if f.Cluster != nil {
 		s[f.Cluster.KeyFile] = clusterKey

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/certtest"
-	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 func kindOf(t *testing.T, s Set, path string) string {

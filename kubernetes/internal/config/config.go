@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/drover-lb/drover/internal/config/kubesettings"
+	"github.com/drover-lb/drover/internal/conf/kubeconf"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -14,16 +14,16 @@ const DefaultPath = "/etc/drover/kubernetes.yaml"
 
 // Config has the keys of the file.
 type Config struct {
-	Kubeconfig   string               `yaml:"kubeconfig"`
-	APIServers   []string             `yaml:"api_servers"` // HOST:PORT to connect to, instead of the server in the kubeconfig
-	Director     string               `yaml:"director"`    // its socket
-	Listen       string               `yaml:"listen"`      // HOST:PORT for metrics and probes; "" for none
-	Ranges       []kubesettings.Range `yaml:"ranges"`
-	Source       string               `yaml:"source"`
-	Class        string               `yaml:"class"`   // by default drover-lb.github.io/direct
-	Default      bool                 `yaml:"default"` // also serve Services without a class
-	NodeSelector string               `yaml:"node_selector"`
-	HealthPort   int                  `yaml:"health_port"` // of kube-proxy; 0 pings the nodes instead
+	Kubeconfig   string           `yaml:"kubeconfig"`
+	APIServers   []string         `yaml:"api_servers"` // HOST:PORT to connect to, instead of the server in the kubeconfig
+	Director     string           `yaml:"director"`    // its socket
+	Listen       string           `yaml:"listen"`      // HOST:PORT for metrics and probes; "" for none
+	Ranges       []kubeconf.Range `yaml:"ranges"`
+	Source       string           `yaml:"source"`
+	Class        string           `yaml:"class"`   // by default drover-lb.github.io/direct
+	Default      bool             `yaml:"default"` // also serve Services without a class
+	NodeSelector string           `yaml:"node_selector"`
+	HealthPort   int              `yaml:"health_port"` // of kube-proxy; 0 pings the nodes instead
 }
 
 // Load reads a file. Relative paths in it refer to its directory.
@@ -32,6 +32,6 @@ func Load(path string) (*Config, error) {
 	if err != nil && (path != DefaultPath || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, err
 	}
-	c, err := kubesettings.Parse(path, text)
+	c, err := kubeconf.Parse(path, text)
 	return (*Config)(c), err
 }

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/drover-lb/drover/internal/config/iprange"
+	"github.com/drover-lb/drover/internal/conf/iprange"
 )
 
 const usedByHost = "is used by another host"

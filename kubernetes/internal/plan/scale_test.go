@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // BenchmarkChange measures the steps of a change that need no kernel: planning, and the director's parsing of the result.

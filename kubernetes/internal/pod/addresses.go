@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/drover-lb/drover/internal/config/iprange"
+	"github.com/drover-lb/drover/internal/conf/iprange"
 )
 
 // maxCandidates limits the addresses that are probed for one director.

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/api/spec"
 )
 
 // Keys in the Secret.

@@ -9,8 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/drover-lb/drover/internal/config/iprange"
-	"github.com/drover-lb/drover/internal/config/kubesettings"
+	"github.com/drover-lb/drover/internal/conf/iprange"
+	"github.com/drover-lb/drover/internal/conf/kubeconf"
 )
 
 // Values are the values of the chart that the pods read.
@@ -59,8 +59,8 @@ func (v *Values) legacyChart() bool { return v.Nodes == nil && len(v.LegacyNodes
 func (v *Values) recordName() string { return v.Release + "-directors" }
 
 // ParseSettings validates the value settings.
-func ParseSettings(text string) (*kubesettings.Config, error) {
-	c, err := kubesettings.Parse("settings", []byte(text))
+func ParseSettings(text string) (*kubeconf.Config, error) {
+	c, err := kubeconf.Parse("settings", []byte(text))
 	if err != nil {
 		return nil, err
 	}

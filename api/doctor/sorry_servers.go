@@ -1,0 +1,36 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/api/spec"
+)
+
+// verdictProblem is a problem in the verdict of a director.
+type verdictProblem struct{ Code, Severity, Service, Server, Text, Cause, Fix string }
+
+// readSorryServers requests what the active director has concluded from its echoes to sorry servers. A notice is no finding, because
+// the firewall of a working server can cause it.
+func readSorryServers(f *Facts, ask askFunc) func(context.Context) (func(*Facts), error) {
+	return func(ctx context.Context) (func(*Facts), error) {
+		if !slices.ContainsFunc(f.services(), func(s *spec.Service) bool { return s.Health.Sorry.Addr.IsValid() }) {
+			return nil, nil
+		}
+		var verdict struct{ Problems []verdictProblem }
+		err := f.askDirector(ctx, ask, "/v1/verdict", &verdict)
+		found := slices.DeleteFunc(verdict.Problems, func(p verdictProblem) bool { return p.Code != "sorry_server" || p.Severity == "notice" })
+		return func(f *Facts) { f.sorryServers = found }, err
+	}
+}
+
+func unusableSorryServers(f *Facts) (out []Finding) {
+	for i := range f.sorryServers {
+		p := &f.sorryServers[i]
+		out = append(out, Finding{What: p.Text + ": " + p.Cause, Host: p.Server,
+			Breaks:  fmt.Sprintf("clients of service %q may get no response while too few real servers are up", p.Service),
+			Command: "ip -brief address; ss -lntu  # " + p.Fix})
+	}
+	return out
+}

@@ -1,0 +1,194 @@
+package drains
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/api/spec/edit"
+	"github.com/drover-lb/drover/controller/drain"
+)
+
+// Report is the progress of a drain, and where it applies. Start with [NewReport].
+type Report struct {
+	api.DrainProgress
+	Services    []*api.Service // those in which the server is drained
+	Distributed []string       // the drained names of the server in pools of distributors
+
+	undrained []undrained
+}
+
+// undrained is the state of a real server in a service or pool that does not drain it.
+type undrained struct {
+	service *api.Service
+	text    string
+	in      bool
+}
+
+// NewReport returns the report of a server that is listed nowhere.
+func NewReport() Report { return Report{DrainProgress: api.DrainProgress{State: api.In}} }
+
+// severity orders the states of a drain: the highest one is the state of the whole.
+var severity = map[string]int{api.In: 0, api.Drained: 1, api.Draining: 2, api.Expired: 3}
+
+func (r *Report) add(state, text string) {
+	if severity[state] > severity[r.State] {
+		r.State = state
+	}
+	if strings.Contains(r.Text, drain.UDPHint) {
+		text = strings.ReplaceAll(text, drain.UDPHint, "")
+	}
+	r.Text = strings.TrimPrefix(r.Text+"; "+text, "; ")
+}
+
+// AddServer adds a real server of a service or pool.
+func (r *Report) AddServer(svc *api.Service, x *api.Server) {
+	name := svc.Name + "/" + x.Name
+	switch {
+	case x.Drain != nil:
+		r.add(x.Drain.State, name+" "+x.Drain.Predicate())
+		r.Services = append(r.Services, svc)
+	case svc.State == api.Standby:
+		r.undrained = append(r.undrained, undrained{svc, name + " is not in service: no director is active", false})
+	case x.State == api.In && x.Health != "down":
+		r.undrained = append(r.undrained, undrained{svc, name + " is in service", true})
+	default:
+		r.undrained = append(r.undrained, undrained{svc, name + " is not in service: " + whyOut(x), false})
+	}
+}
+
+func whyOut(x *api.Server) string {
+	if len(x.Reasons) > 0 {
+		return x.Reasons[0].Text
+	}
+	return cmp.Or(x.Failure, "it is "+x.State)
+}
+
+// Result returns the progress. Without a drain, it describes the return to service in the services and pools that are visible.
+func (r *Report) Result(visible func(*api.Service) bool) *api.DrainProgress {
+	if r.State != api.In {
+		return &r.DrainProgress
+	}
+	var texts []string
+	in := true
+	for _, x := range r.undrained {
+		if visible(x.service) {
+			texts, in = append(texts, x.text), in && x.in
+		}
+	}
+	return &api.DrainProgress{State: api.In, Text: strings.Join(texts, "; "), InService: in && len(texts) > 0}
+}
+
+// Progress returns the progress of the drain that q has started or ended. s is the specification in force.
+func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster) Report {
+	out := NewReport()
+	aliases := FindAliases(s, cluster.Members, q.Server)
+	only, _ := q.Service.Find(s)
+	for i := range list.Services {
+		svc := &list.Services[i]
+		if q.One && (only == nil || only.Endpoint() != svc.Service) {
+			continue
+		}
+		if svc.Pool != "" {
+			out.addForgotten(s, svc, q.Server.Name)
+		}
+		for j := range svc.Servers {
+			x := &svc.Servers[j]
+			if at := edit.ParseServer(x.Server); q.selects(aliases, svc.Service, x.Name, at.Addr, at.Port) {
+				out.AddServer(svc, withRequested(x, requestedDrain(s, svc.Service, x.Name)))
+			}
+		}
+	}
+	out.addDistributors(s, cluster, q.distributed(s, cluster.Members, aliases))
+	return out
+}
+
+// withRequested corrects the state of a real server whose requested drain has not reached the reconcile loop yet.
+func withRequested(x *api.Server, requested spec.Drain) *api.Server {
+	if !requested.On || x.Drain != nil && (x.Drain.State != api.Expired || !extends(requested, x.Drain)) {
+		return x
+	}
+	out := *x
+	out.Drain = &api.Drain{State: api.Draining, Text: "the director has not counted its connections yet"}
+	return &out
+}
+
+// extends reports whether a requested drain has a later deadline than the one that has expired.
+func extends(requested spec.Drain, expired *api.Drain) bool {
+	if expired.Until == nil || expired.Since.IsZero() {
+		return false
+	}
+	return requested.Deadline == 0 || requested.Deadline > expired.Until.Sub(expired.Since)+time.Millisecond
+}
+
+func (r *Report) addDistributors(s *spec.Spec, cluster *api.Cluster, names []string) {
+	r.Distributed = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(s.Distribution.Drained, name) })
+	if len(r.Distributed) == 0 {
+		r.addPools(s, cluster, names)
+		return
+	}
+	switch text, open := Progress(cluster, r.Distributed); {
+	case open:
+		r.add(api.Draining, text)
+	case text != "":
+		r.add(api.Drained, text)
+	case r.State == api.In:
+		r.add(api.Draining, "no distributor is running")
+	}
+}
+
+// addPools adds the undrained servers with names. One is in service if all distributors send requests to it.
+func (r *Report) addPools(s *spec.Spec, cluster *api.Cluster, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	running, late := distributorsOf(cluster)
+	for _, pool := range Pools(s.Distribution.PoolConfigs(), s.Distribution.Drained, cluster.Members) {
+		for i := range pool.Servers {
+			x := &pool.Servers[i]
+			switch {
+			case !slices.Contains(names, x.Name):
+				continue
+			case len(running) == 0:
+				x.Reasons = []api.Reason{{Text: "no distributor is running"}}
+			case len(late) > 0:
+				x.Reasons = []api.Reason{{Text: "the change has not reached " + strings.Join(late, ", ") + " yet"}}
+			}
+			if len(x.Reasons) > 0 {
+				x.State = api.Out
+			}
+			r.AddServer(&pool, x)
+		}
+	}
+}
+
+// requestedDrain returns the drain that s requests for a real server of the service with an endpoint.
+func requestedDrain(s *spec.Spec, endpoint, name string) spec.Drain {
+	if svc, err := (edit.Ref{Name: endpoint}).Find(s); err == nil {
+		if i := (edit.ServerRef{Name: name}).Index(svc); i >= 0 {
+			return svc.RealServers[i].Drain
+		}
+		return svc.MemberDrain(name)
+	}
+	return spec.Drain{}
+}
+
+// PoolsWith returns the pools of distributors that have a real server with a name.
+func PoolsWith(d *spec.Distribution, members []api.Member, name string) (out []string) {
+	for _, pool := range d.PoolConfigs() {
+		has := slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == name && m.Agent != nil && m.Agent.InPool(pool.Name) })
+		for i := range pool.Servers {
+			has = has || pool.Servers[i].Name == name
+		}
+		for i := range pool.Names {
+			has = has || pool.Names[i].Name == name || strings.HasPrefix(name, pool.Names[i].Name+"/")
+		}
+		if has {
+			out = append(out, pool.Name)
+		}
+	}
+	return out
+}

@@ -1,0 +1,104 @@
+package routes
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/daemon/process"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+// requestTimeout limits the time that a handler may take.
+const requestTimeout = maxEventWait + 10*time.Second
+
+// WithoutBody responds with the result of f.
+func WithoutBody[Out any](f func(context.Context) (Out, error)) Handler {
+	return WithRequest[NoBody](func(ctx context.Context, _ *http.Request) (Out, error) { return f(ctx) })
+}
+
+// WithBody decodes the JSON body of a request, and responds with the result of f.
+func WithBody[In, Out any](f func(context.Context, In) (Out, error)) Handler {
+	return WithRequest[In](func(ctx context.Context, r *http.Request) (out Out, err error) {
+		var in In
+		if err := DecodeBody(r, &in); err != nil {
+			return out, err
+		}
+		return f(ctx, in)
+	})
+}
+
+// WithRequest responds with the result of f, which reads the request itself. In is the type of its body.
+func WithRequest[In, Out any](f func(context.Context, *http.Request) (Out, error)) Handler {
+	return Typed[In, Out](respond(func(ctx context.Context, r *http.Request) (any, error) { return f(ctx, r) }))
+}
+
+// respond writes the result of f as JSON. f has a time limit.
+func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeoutCause(r.Context(), requestTimeout, errors.New("the daemon took too long"))
+		defer cancel()
+		out, err := f(ctx, r)
+		if err == nil {
+			writeResult(w, out)
+			return
+		}
+		body := admin.Error{Status: http.StatusInternalServerError}
+		var refused *admin.Error
+		if errors.As(err, &refused) && refused.Status/100 >= 4 && refused.Status/100 <= 5 {
+			body = *refused
+		}
+		body.Text = plaintext.Cause(err)
+		process.WriteJSON(w, body.Status, body)
+	}
+}
+
+var errLongBody = admin.Refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", api.MaxBody)
+
+// DecodeBody decodes the JSON body of a request.
+func DecodeBody(r *http.Request, out any) error {
+	if r.ContentLength > api.MaxBody {
+		return errLongBody
+	}
+	b, err := io.ReadAll(io.LimitReader(r.Body, api.MaxBody+1))
+	if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return admin.Refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", long.Limit)
+	}
+	if err != nil {
+		return admin.WithNotMade(err)
+	}
+	if len(b) > api.MaxBody {
+		return errLongBody
+	}
+	b, err = plaintext.Decode(b) // encoding/json would replace invalid UTF-8
+	if err != nil {
+		return admin.Refuse(http.StatusBadRequest, "the request body is not valid JSON: %v", err)
+	}
+	err = json.Unmarshal(b, out)
+	if err == nil && (isStrict(out) || access.FromContext(r.Context()) != nil) {
+		strict := json.NewDecoder(bytes.NewReader(b))
+		strict.DisallowUnknownFields()
+		err = strict.Decode(out)
+	}
+	if err != nil {
+		return admin.Refuse(http.StatusBadRequest, "invalid request body: %v", err)
+	}
+	return nil
+}
+
+// isStrict reports whether unknown fields of a body are rejected on the socket too: a misspelt dry_run or service must not make a change.
+// The older routes of a director's socket have always ignored them.
+func isStrict(body any) bool {
+	switch body.(type) {
+	case *admin.ServerDrain, *admin.Revert, *api.DrainRequest, *api.RetryOrders:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,19 @@
+package api
+
+import (
+	"encoding/json"
+
+	"github.com/drover-lb/drover/internal/conf/secrets"
+)
+
+// HideSecrets removes the secrets from the differences and the plan.
+func HideSecrets(c *Changed) {
+	for i, line := range c.Changes {
+		c.Changes[i] = secrets.HideLines(line)
+	}
+	if c.Plan != nil {
+		var text string
+		_ = json.Unmarshal(c.Plan, &text) // an invalid plan becomes empty
+		c.Plan, _ = json.Marshal(secrets.HideLines(text))
+	}
+}

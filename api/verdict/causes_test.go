@@ -1,0 +1,37 @@
+package verdict
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/controller"
+)
+
+func TestLostMajority(t *testing.T) {
+	s := healthySite()
+	g := &s.Cluster.Groups[0]
+	g.Active, g.Since, g.VacantSince, s.Local.VIPs[0].State = "", time.Unix(100, 0), time.Unix(133, 0), controller.VIPStandby
+	g.Votes = []api.Vote{{Voter: "d2", Code: api.VoteSilent}, {Voter: "w", Code: api.VoteSilent}}
+	v := Of(s)
+	if since := v.Problems[0].Since; !since.Equal(g.VacantSince) {
+		t.Errorf("the outage is dated %s, want %s", since, g.VacantSince)
+	}
+	const want = "1 of 3 voters respond: an active director needs 2"
+	if !slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return Sentence(&p) == want }) {
+		t.Errorf("got %+v, want %q", v.Problems, want)
+	}
+}
+
+func TestOutageNamesForgottenDrains(t *testing.T) {
+	s := healthySite()
+	eachServer(s, func(d *api.Server) {
+		drain(d)
+		d.Reasons = []api.Reason{{Source: "specification", Change: "undrain " + d.Name}}
+	})
+	web(s).Servers[0] = api.Server{Name: "a", Listed: true, State: api.Out, Health: "down"}
+	if got := Of(s).Problems[0].Fix; got != "undrain b; undrain c" {
+		t.Errorf("got the fix %q", got)
+	}
+}

@@ -1,0 +1,44 @@
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+// OfRealServer returns the verdict on one real server, according to its agent.
+func OfRealServer(s *api.RealServer) api.Verdict {
+	var r report
+	ready := 0
+	for _, v := range s.VIPs {
+		if v.Ready {
+			ready++
+			continue
+		}
+		r.add(problem.VIPNotReady, problem.Details{VIP: v.Address.String(), Text: fmt.Sprintf("VIP %s is not ready", v.Address),
+			Cause: v.Problem("this host")})
+	}
+	for _, service := range slices.Sorted(maps.Keys(s.Down)) {
+		r.add(problem.ServiceDown, problem.Details{Service: service, Text: service + " is down", Cause: s.Down[service],
+			Fix: "start or repair the program that serves it on this host"})
+	}
+	own := Site{Cluster: &api.Cluster{Reported: slices.Clone(s.Reported)}}
+	for i := range s.Reported {
+		if s.Reported[i].Is(problem.PoolUnused) { // only here, because a site may have spare pools
+			own.Cluster.Reported[i].Severity = gossip.Degraded
+		}
+	}
+	own.checkReported(&r)
+	if s.SettingsError != "" && len(s.Reported) == 0 { // otherwise it is among them
+		r.add(problem.Host, problem.Details{Text: "kernel settings cannot be applied", Cause: s.SettingsError})
+	}
+	if s.Draining {
+		r.add(problem.Draining, problem.Details{Text: "the server is draining"})
+	}
+	return r.verdict(fmt.Sprintf("%d of %s ready", ready, plaintext.Plural(len(s.VIPs), "VIP")))
+}

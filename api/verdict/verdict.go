@@ -1,0 +1,261 @@
+// Package verdict decides whether clients are served, and whether they would still be after one more failure. The status headline, drover
+// status --check, the web page, the metrics and the notifications all use it.
+//
+// The functions are pure, and their inputs are responses of the API, so that the command line can also evaluate a daemon of an earlier
+// version.
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+// Local is the part of a [controller.Status] that the verdict needs. Other parts cannot be decoded.
+type Local struct {
+	Version     string                     `json:"version"`
+	Ready       bool                       `json:"ready"`
+	Healthy     bool                       `json:"healthy"`
+	Summary     string                     `json:"summary"`
+	File        controller.FileStatus      `json:"file"`
+	VIPs        []controller.VIPStatus     `json:"vips"`
+	Reconcile   controller.ReconcileStatus `json:"reconcile"`
+	Errors      []controller.ErrorStatus   `json:"errors"`
+	Problems    []controller.Problem       `json:"problems"`
+	Strangers   []string                   `json:"strangers"`
+	FenceError  string                     `json:"fence_error"`
+	SysctlError string                     `json:"sysctl_error"`
+	StateError  string                     `json:"state_error"`
+	SyncError   string                     `json:"-"`
+}
+
+// LocalOf converts the status of a controller.
+func LocalOf(s *controller.Status) *Local {
+	l := &Local{
+		Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs,
+		Reconcile: s.Reconcile, Errors: s.Errors, Problems: s.Problems, Strangers: s.Strangers,
+		FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError,
+	}
+	if s.Sync != nil {
+		l.SyncError = s.Sync.Error
+	}
+	return l
+}
+
+// Site is everything that a director knows about its site.
+type Site struct {
+	Cluster  *api.Cluster
+	Local    *Local
+	Services *api.Services
+	Now      time.Time
+	// Tally replaces Services unless it is nil.
+	Tally *Tally
+}
+
+// age returns the time since t, in whole seconds.
+func (s *Site) age(t time.Time) time.Duration { return s.Now.Sub(t).Round(time.Second) }
+
+// Of returns the verdict on a site.
+func Of(s *Site) api.Verdict {
+	if s.Tally == nil {
+		s = new(*s)
+		s.Tally = new(Tally)
+		for i := range s.Services.Services {
+			s.Tally.Add(&s.Services.Services[i])
+		}
+	}
+	var r report
+	vips := s.VIPs()
+	s.checkVIPs(&r, vips)
+	s.checkElection(&r)
+	s.checkRouters(&r)
+	s.checkServices(&r)
+	s.checkDistributors(&r)
+	s.checkDirector(&r)
+	s.checkTrackers(&r)
+	checkHooks(&r, s.Cluster.Node, s.Cluster.Hooks)
+	s.checkHostFiles(&r)
+	s.checkReported(&r)
+	if len(vips) == 0 && len(s.Tally.endpoints) == 0 && len(s.Pools()) == 0 && s.Cluster.SpecUnknown == "" {
+		r.add(problem.Empty, problem.Details{Text: "there are no VIPs and no services",
+			Fix: "define them with drover apply -f FILE, or in the director's file"})
+	}
+	v := r.verdict(s.counts(vips))
+	switch {
+	case !s.Local.Ready:
+		v.State, v.Summary = api.Undetermined, "starting"
+	case s.Cluster.SpecUnknown != "":
+		v.State, v.Summary = api.Undetermined, s.Cluster.SpecUnknown
+	}
+	return v
+}
+
+// Unavailable returns the verdict on a daemon whose state cannot be determined.
+func Unavailable(err error) api.Verdict {
+	return api.Verdict{State: api.Undetermined, Summary: plaintext.Cause(err), Problems: []api.Problem{}}
+}
+
+// Text returns the state of a verdict with its summary, such as "degraded: 1 real server out".
+func Text(v *api.Verdict) string {
+	if v.Summary == "" {
+		return v.State
+	}
+	return v.State + ": " + v.Summary
+}
+
+// CountProblems counts the problems that affect a verdict, by code and severity.
+func CountProblems(v *api.Verdict) map[[2]string]float64 {
+	out := make(map[[2]string]float64)
+	for i := range v.Problems {
+		if p := &v.Problems[i]; p.Severity != api.Notice {
+			out[[2]string{p.Code, string(p.Severity)}]++
+		}
+	}
+	return out
+}
+
+// Color returns the ANSI colour of a state.
+func Color(state string) string {
+	switch state {
+	case api.Healthy:
+		return "32"
+	case api.Critical:
+		return "31"
+	}
+	return "33"
+}
+
+// Sentence returns a problem with its cause.
+func Sentence(p *api.Problem) string {
+	if p.Cause == "" {
+		return p.Text
+	}
+	return p.Text + ": " + p.Cause
+}
+
+// restoreServers is the fix for a service or a pool whose real servers are out of service for any reason.
+func restoreServers(name string) string {
+	return "restore its real servers; drover explain " + name + " shows why they are out"
+}
+
+// FixOf returns what to do about a problem; "" if that is unknown. It completes the fixes that only say where to look, or are missing.
+func FixOf(p *api.Problem) string {
+	switch vague := p.Fix == "" || p.Fix == api.SeeChecks; {
+	case vague && p.Is(problem.PoolImpaired) && p.Server != "":
+		return fmt.Sprintf("repair %s (see drover explain %s), or run drover server drain %[1]s", p.Server, p.Pool)
+	case vague && p.Is(problem.ServerDown):
+		return fmt.Sprintf("repair %s (see drover checks), or run drover server drain %[1]s", p.Server)
+	case p.Fix != "":
+		return p.Fix
+	case p.Is(problem.ServiceDown, problem.NoRedundancy) && p.Service != "":
+		return restoreServers(p.Service)
+	case p.Is(problem.RouterDown):
+		return "check the link to the router, and the BGP settings on both sides"
+	case p.Is(problem.VIPNotReady):
+		return "run drover doctor"
+	case p.Is(problem.StandbyUnavailable, problem.TrackerFails) && p.Node != "":
+		return "remove the cause on " + p.Node + "; drover doctor there checks the host"
+	}
+	return ""
+}
+
+// InTables reports whether a problem only repeats the state of a real server, and needs no fix.
+func InTables(p *api.Problem) bool {
+	return p.Is(problem.Remark) && p.Server != ""
+}
+
+// ConcernsElection reports whether epochs, leases and votes can explain a problem.
+func ConcernsElection(p api.Problem) bool {
+	return p.Is(problem.VIPDown, problem.TwoActive, problem.NoActive, problem.Handover, problem.StandbyUnavailable, problem.QuorumAtRisk,
+		problem.FailoverAtRisk, problem.WithoutMajority)
+}
+
+// counts describes how much of the site works.
+func (s *Site) counts(vips []VIP) string {
+	held, up, serving, servers := 0, s.Tally.up, s.Tally.servers.in(), len(s.Tally.servers)
+	for i := range vips {
+		if vips[i].Served() && vips[i].Outage == "" {
+			held++
+		}
+	}
+	text, pools := fmt.Sprintf("%d of %s served", held, plaintext.Plural(len(vips), "VIP")), s.Pools()
+	if n := len(s.Tally.endpoints); n > 0 {
+		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, plaintext.Plural(n, "service"), serving, plaintext.Plural(servers, "real server"))
+	}
+	if len(pools) > 0 {
+		text += fmt.Sprintf(", %d of %s in", poolsInService(pools), plaintext.Plural(len(pools), "pool"))
+	}
+	return text
+}
+
+// report collects problems.
+type report struct {
+	problems []api.Problem
+	kinds    []*problem.Kind        // of each problem
+	servers  map[[2]string]repeated // see addOnce
+}
+
+// repeated is a problem that a real server can have in several services or pools.
+type repeated struct {
+	index int    // in report.problems
+	text  string // for the first one
+	more  int
+}
+
+func (r *report) add(k *problem.Kind, p problem.Details) {
+	r.problems, r.kinds = append(r.problems, k.New(p)), append(r.kinds, k)
+}
+
+// addOnce is like add, but a real server with the same problem in several services or pools counts once.
+func (r *report) addOnce(k *problem.Kind, p problem.Details) {
+	key := [2]string{string(cmp.Or(p.Severity, k.Severity)) + k.Phrase, p.Server}
+	if x, known := r.servers[key]; known && p.Server != "" {
+		if first := &r.problems[x.index]; first.Service != p.Service || first.Pool != p.Pool {
+			x.more++
+			others := "other service"
+			if p.Service == "" {
+				others = "other pool"
+			}
+			first.Text, r.servers[key] = fmt.Sprintf("%s (also in %s)", x.text, plaintext.Plural(x.more, others)), x
+		}
+		return
+	}
+	if r.servers == nil {
+		r.servers = make(map[[2]string]repeated)
+	}
+	r.servers[key] = repeated{index: len(r.problems), text: p.Text}
+	r.add(k, p)
+}
+
+// verdict returns the state that follows from the most severe problems, and summarises them.
+func (r *report) verdict(counts string) api.Verdict {
+	v := api.Verdict{State: api.Healthy, Counts: counts, Problems: append([]api.Problem{}, r.problems...)}
+	problem.Sort(v.Problems)
+	for i := range v.Problems {
+		v.Problems[i].Summary = "" // the verdict has one for all
+	}
+	if len(v.Problems) == 0 || v.Problems[0].Severity == api.Notice {
+		return v
+	}
+	v.State = string(v.Problems[0].Severity)
+	var order []problem.Kind
+	number := make(map[problem.Kind]int)
+	for i, of := range r.kinds {
+		k := problem.Kind{Severity: r.problems[i].Severity, Noun: of.Noun, Phrase: of.Phrase}
+		if number[k]++; number[k] == 1 && string(k.Severity) == v.State {
+			order = append(order, k)
+		}
+	}
+	parts := make([]string, len(order))
+	for i, k := range order {
+		parts[i] = k.Summarize(number[k])
+	}
+	v.Summary = strings.Join(parts, ", ")
+	return v
+}

@@ -1,0 +1,66 @@
+package commands
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/cli/services"
+	"github.com/drover-lb/drover/internal/cmdline"
+)
+
+func explainCommand() *cli.Command {
+	return &cli.Command{
+		Name: "explain", Usage: "explain why a service or real server is in or out, and what to do",
+		UsageText: "drover explain [-o FORMAT] [--director ADDRESS] SERVICE|VIP|POOL|[SERVICE] SERVER",
+		Description: "SERVICE is a name, or an address with a port. A VIP selects all services at that address, and POOL a pool of the distributors. SERVER is a " +
+			"name or an address; SERVICE/SERVER works, too.",
+		Flags:  []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
+		Action: connect.BalancerAction(1, 2, explainAction),
+	}
+}
+
+func explainAction(ctx context.Context, c *cli.Context, d *api.Client) error {
+	text := strings.Join(c.Args().Slice(), "/")
+	list, err := d.QueryServices(ctx, api.ServiceQuery{Name: text, ActiveOnly: forPeople(c)})
+	if err == nil && len(list.Services) == 0 && len(services.FindPools(list.Pools, text)) == 0 { // the error needs all names
+		list, err = d.QueryServices(ctx, api.ServiceQuery{ActiveOnly: true})
+	}
+	if err != nil {
+		return err
+	}
+	found, err := services.Find(list, text)
+	pools := services.FindPools(list.Pools, text)
+	if err != nil && len(pools) == 0 {
+		return explainVIP(ctx, c, d, list, text, err)
+	}
+	if done, err := output.PrintAs(c.App.Writer, c.String("output"), append(found, pools...)); done {
+		return err
+	}
+	return output.WriteWrapped(c.App.Writer,
+		services.Explain(found, output.PaintFor(c), time.Now())+services.ExplainLocalClients(found, text)+services.ExplainDistributed(pools))
+}
+
+// explainVIP explains a VIP without a service. It returns notFound if text is no VIP, or if the VIP has services on other ports.
+func explainVIP(ctx context.Context, c *cli.Context, d *api.Client, list *api.Services, text string, notFound error) error {
+	cluster, err := d.Cluster(ctx)
+	if err != nil {
+		return notFound
+	}
+	group, vip := services.FindGroup(cluster, text)
+	if group == nil {
+		return notFound
+	}
+	if _, err := services.Find(list, vip); err == nil {
+		return notFound
+	}
+	if done, err := output.PrintAs(c.App.Writer, c.String("output"), group); done {
+		return err
+	}
+	return output.WriteWrapped(c.App.Writer, services.ExplainVIP(cluster, group, vip))
+}

@@ -1,0 +1,197 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/controller/owned"
+	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/cmdline"
+	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// planTimeout limits the time to read the kernel's table, including loading its module.
+const planTimeout = 30 * time.Second
+
+func planCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "plan",
+		Usage:     "show how a director's file would change this host's IPVS table",
+		UsageText: "drover plan -f FILE [--ownership all|listed] [-o text|json]",
+		Description: "Prints the changes in the syntax of ipvsadm, in the order in which the director would make them, and changes nothing. Comments list changes " +
+			"outside the table, such as checks and VIPs.\n\nIf a director is running, the plan takes into account which real servers are down or " +
+			"drained.\n\nExit status: 0 with or without changes, 1 if the table cannot be read, 2 if the file is invalid.",
+		Flags: []cli.Flag{
+			&cli.PathFlag{Name: "file", Aliases: []string{"f"}, Usage: "the director's `FILE`, or a specification"},
+			cmdline.NewFormatFlag("text", "json"),
+			&cli.StringFlag{Name: "ownership", Usage: "`WHICH` services to delete if the file lacks them: all, or listed for those that Drover added or adopted (default: the setting in the file)"},
+			&cli.PathFlag{Name: "state-dir", Value: "/run/drover", Usage: "the director's state `DIR`, which records the services that it added"},
+		},
+		Action: runPlan,
+	}
+}
+
+func runPlan(c *cli.Context) error {
+	if c.Args().Present() {
+		return cli.Exit(fmt.Sprintf("unexpected argument %q", c.Args().First()), 2)
+	}
+	if c.Path("file") == "" {
+		return cli.Exit("plan: -f is missing (usage: "+c.Command.UsageText+")", 2)
+	}
+	format, ownership := c.String("output"), spec.Ownership(c.String("ownership"))
+	if format != "text" && format != "json" {
+		return cli.Exit(fmt.Sprintf("output %q is not one of: text, json", format), 2)
+	}
+	switch ownership {
+	case "", spec.OwnAll, spec.OwnListed:
+	default:
+		return cli.Exit(fmt.Sprintf("ownership %q is not one of: all, listed", ownership), 2)
+	}
+
+	file, err := loadPlanned(c.Path("file"))
+	var wrong conf.Errors
+	switch {
+	case errors.As(err, &wrong):
+		fmt.Fprintln(c.App.ErrWriter, err) // one per line, as compilers do
+		return cli.Exit("", 2)
+	case err != nil:
+		return cli.Exit(err, 2)
+	}
+	for _, w := range file.Warnings {
+		fmt.Fprintf(c.App.ErrWriter, "%s (warning)\n", w)
+	}
+	if ownership == "" {
+		ownership = file.Director.Ownership
+	}
+	ctx, cancel := cmdline.ContextWithTimeout(c, planTimeout)
+	defer cancel()
+	planned, err := planOfDirector(ctx, c.App.ErrWriter, file, ownership)
+	switch {
+	case err != nil:
+		return err
+	case planned != nil && format == "json":
+		return output.PrintJSON(c.App.Writer, planned.Plan)
+	case planned != nil:
+		_, err := io.WriteString(c.App.Writer, planned.Text)
+		return err
+	case file.Replicated:
+		return fmt.Errorf("the VIPs and services of %s are replicated, and no director responds at %s that knows them", c.Path("file"), file.Director.Socket)
+	}
+	p, err := planOfFile(ctx, file, ownership, c.Path("state-dir"))
+	if err != nil {
+		return err
+	}
+	return printPlan(c.App.Writer, p, format)
+}
+
+// Keys that show which program a file is for.
+var (
+	ofServices = regexp.MustCompile(`(?m)^(vips|services):`)
+	ofAll      = regexp.MustCompile(`(?m)^(vips|services|listeners|pools|routes):`)
+	ofOneNode  = regexp.MustCompile(`(?m)^(director|distributor|cluster|http):`)
+)
+
+// specification reads a file that directors replicate, with one of the given keys. It returns nil for other files.
+func specification(path string, keys *regexp.Regexp) []byte {
+	content, err := plaintext.ReadFile(path, conf.MaxFileSize)
+	if err != nil || !keys.Match(content) || ofOneNode.Match(content) {
+		return nil
+	}
+	return content
+}
+
+// loadPlanned reads a director's file, or a specification for drover apply, which contains no interfaces and may configure distributors.
+func loadPlanned(path string) (*spec.File, error) {
+	file, err := spec.Load(path)
+	var wrong conf.Errors
+	if !errors.As(err, &wrong) {
+		return file, err
+	}
+	content := specification(path, ofAll)
+	if content == nil {
+		return nil, err
+	}
+	if file, err = spec.ParseSpec(path, content); err != nil {
+		return nil, err
+	}
+	d := &file.Director
+	d.Ownership, d.Socket, d.CheckMark = spec.OwnListed, spec.DefaultSocket, spec.DefaultCheckMark
+	return file, nil
+}
+
+// planOfDirector asks the director on this host, which knows the results of checks, the loads, drains and pool members. It returns nil if none runs, or
+// if it does not answer, which it reports on errs.
+func planOfDirector(ctx context.Context, errs io.Writer, file *spec.File, ownership spec.Ownership) (*api.Planned, error) {
+	if file.Director.Socket == "" {
+		return nil, nil
+	}
+	d, err := api.NewClient(file.Director.Socket)
+	if err != nil {
+		return nil, err
+	}
+	in := api.Plan{Replicated: file.Replicated, Ownership: string(ownership)}
+	if !file.Replicated {
+		in.Content = string(file.Spec.Format())
+	}
+	var out api.Planned
+	asking, cancel := context.WithTimeout(ctx, planTimeout/3)
+	defer cancel()
+	err = d.Do(asking, "POST", "/v1/plan", in, &out)
+	var refused *api.Error
+	switch {
+	case err == nil:
+		return &out, nil
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED): // none runs
+		return nil, nil
+	case errors.As(err, &refused) && refused.Status == http.StatusNotFound: // a director of an earlier version
+		return nil, nil
+	case asking.Err() != nil && ctx.Err() == nil:
+		fmt.Fprintf(errs, "the director does not answer at %s: assuming that all real servers are healthy (warning)\n", file.Director.Socket)
+		return nil, nil
+	}
+	return nil, err
+}
+
+// planOfFile compares a file with the table of this host's kernel. Without a director, it assumes that all real servers are healthy.
+func planOfFile(ctx context.Context, file *spec.File, ownership spec.Ownership, stateDir string) (p plan.Plan, err error) {
+	ours, err := owned.Services(stateDir)
+	if err != nil {
+		return p, err
+	}
+	client, err := ipvs.Dial(ctx, ipvs.Config{})
+	if err != nil {
+		return p, err
+	}
+	defer client.Close()
+	table, err := client.Services(ctx)
+	if err != nil {
+		return p, err
+	}
+	have, _ := plan.Split(plan.StateOf(table), file.Director.CheckMark)
+	return plan.Diff(plan.Want(&file.Spec), have, plan.Owner(ownership, ours)), nil
+}
+
+func printPlan(w io.Writer, p plan.Plan, format string) error {
+	if format == "json" {
+		e := json.NewEncoder(w)
+		e.SetIndent("", "  ")
+		return e.Encode(p)
+	}
+	_, err := io.WriteString(w, p.Text())
+	return err
+}

@@ -1,0 +1,228 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/internal/cmdline"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+const (
+	directorUnit = "drover-director"
+	// briefLease is the longest lease that expires while a new process starts, and therefore need not be released.
+	briefLease = 500 * time.Millisecond
+	// reclaimPoll is how often a restart checks whether the new director can take its groups back.
+	reclaimPoll = 20 * time.Millisecond
+)
+
+// successorWait is how long a restart waits for a standby director that does not know the connections yet. Tests shorten it.
+var successorWait = 10 * time.Second
+
+// restartDirector restarts the director of this host. If clients still depend on it after the handover, it is killed, because a graceful
+// shutdown would clear its IPVS table and withdraw its routes.
+func restartDirector(c *cli.Context) error {
+	st := handOver(c)
+	if st == nil {
+		return killAndRestart(c.Context, directorUnit)
+	}
+	kept := heldGroups(st)
+	if len(kept) == 0 && !servesAnycast(st) {
+		return restartUnit(c.Context, directorUnit)
+	}
+	d, err := connect.To(c, c.String("director"))
+	if err != nil {
+		return err
+	}
+	undo := func() error { return nil }
+	worseWouldWin := slices.ContainsFunc(kept, func(g api.Group) bool { return hasOnlyWorseStandbys(st, g) }) // only with --force
+	if st.Mode == string(clusterconf.Lease) && slices.ContainsFunc(kept, outlastsStart) && !worseWouldWin {
+		undo = releaseLeases(c, d)
+	}
+	if err := killDaemon(c.Context, directorUnit); err != nil {
+		return errors.Join(err, undo())
+	}
+	ctx, cancel := context.WithTimeout(c.Context, restartWait)
+	defer cancel()
+	restarted := make(chan struct{})
+	var reclaiming sync.WaitGroup
+	for _, g := range kept {
+		if len(g.Successors) == len(worseStandbys(st, g)) && len(g.VIPs) > 0 {
+			reclaiming.Go(func() { reclaim(ctx, d, st, g.Name, restarted) })
+		}
+	}
+	err = restartUnit(c.Context, directorUnit)
+	close(restarted)
+	reclaiming.Wait()
+	return err
+}
+
+// heldGroups returns the groups for which the reporting director is active.
+func heldGroups(st *api.Cluster) []api.Group {
+	return slices.DeleteFunc(slices.Clone(st.Groups), func(g api.Group) bool { return g.Active != st.Node })
+}
+
+func servesAnycast(st *api.Cluster) bool {
+	return slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.Name == st.Node && m.Routing != nil })
+}
+
+// outlastsStart reports whether clients would wait for the lease of a killed director: its next process cannot inherit it.
+func outlastsStart(g api.Group) bool {
+	return len(g.VIPs) > 0 && max(g.Lease, g.BaseLease) > briefLease.Seconds()
+}
+
+// releaseLeases makes a director remove its VIPs and release their leases. undo lets it serve again if it is not killed after all.
+func releaseLeases(c *cli.Context, d *api.Client) (undo func() error) {
+	ctx, cancel := context.WithTimeout(c.Context, cmdline.ClusterTimeout)
+	defer cancel()
+	undo = func() error { return nil } // it exits by itself, and systemd starts it again
+	err := d.Do(ctx, "POST", "/v1/restart/release", nil, nil)
+	if api.IsMissingRoute(err) {
+		undo, err = releaseByMaintenance(ctx, d)
+	}
+	if err != nil {
+		fmt.Fprintf(c.App.ErrWriter, "drover: restart: clients may wait until the lease has expired: %v\n", err)
+	}
+	return undo
+}
+
+// releaseByMaintenance makes a director up to 0.8 release its leases by a maintenance, which ends with the process or with undo.
+func releaseByMaintenance(ctx context.Context, d *api.Client) (undo func() error, err error) {
+	undo = func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmdline.ClusterTimeout)
+		defer cancel()
+		if err := d.Do(ctx, "POST", "/v1/maintenance", api.Maintenance{}, nil); err != nil {
+			return fmt.Errorf("the director may still be in maintenance, so run drover maintenance off: %w", err)
+		}
+		return nil
+	}
+	return undo, d.Do(ctx, "POST", "/v1/maintenance", api.Maintenance{On: true, Force: true}, nil)
+}
+
+// reclaim promotes the new process of a director for a group that no other director should take, so that it does not wait for better
+// candidates. old is the last state of the previous process. If this fails, the election takes its usual course.
+func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string, restarted <-chan struct{}) {
+	const eligibilityWait = time.Second // trackers may have their first result after the unit is ready
+	polling, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		<-restarted
+		time.AfterFunc(eligibilityWait, cancel)
+	}()
+	for wakeup.Sleep(polling, reclaimPoll) {
+		var st api.Cluster
+		if d.Do(polling, "GET", "/v1/cluster", nil, &st) != nil || st.Started.Equal(old.Started) {
+			continue
+		}
+		i := slices.IndexFunc(st.Groups, func(g api.Group) bool { return g.Name == group })
+		if i < 0 || st.Groups[i].Active != "" {
+			return
+		}
+		if st.Groups[i].Eligible {
+			_ = d.Do(polling, "POST", "/v1/handover", restartHandover(group, st.Node), nil)
+			return
+		}
+	}
+}
+
+func restartHandover(group, to string) api.Handover {
+	return api.Handover{Group: group, To: to, Why: "drover restart, by " + connect.User()}
+}
+
+// handOver transfers the groups for which this host's director is active to directors that are ready for them, and reports a failure. It
+// returns the last state of the cluster; nil if the director is standalone or does not respond.
+func handOver(c *cli.Context) (last *api.Cluster) {
+	err := connect.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+		expired := time.After(successorWait)
+		refused := make(map[string]map[string]error) // by group and director, such as one in maintenance
+		for {
+			st := new(api.Cluster)
+			err := d.Do(ctx, "GET", "/v1/cluster", nil, st)
+			if api.IsMissingRoute(err) || st.Mode == api.Standalone {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			last = st
+			if len(heldGroups(st)) == 0 {
+				noteEndOfMaintenance(c, st)
+				return nil
+			}
+			group, next, late := nextHandover(st, refused)
+			switch {
+			case next != "":
+				if _, err := requestHandover(ctx, textWriter(c), d, restartHandover(group, next)); err != nil {
+					refused[group][next] = fmt.Errorf("%s: %w", next, err)
+				}
+				continue
+			case !late && len(refused[group]) > 0:
+				return errors.Join(slices.Collect(maps.Values(refused[group]))...)
+			case !late:
+				return errors.New("no other director is alive")
+			}
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case <-expired:
+				return errors.New("no other director has the complete connection table yet")
+			case <-time.After(200 * time.Millisecond):
+			}
+		}
+	})
+	if err != nil {
+		fmt.Fprintf(c.App.ErrWriter, "drover: restart: no handover: %v\n", err)
+	}
+	return last
+}
+
+// nextHandover returns the first held group that has a successor, or otherwise the last one. It adds the standbys with worse trackers to
+// refused. late reports whether a standby is still synchronising.
+func nextHandover(st *api.Cluster, refused map[string]map[string]error) (group, to string, late bool) {
+	for _, g := range heldGroups(st) {
+		if refused[g.Name] == nil {
+			refused[g.Name] = make(map[string]error)
+		}
+		for _, name := range worseStandbys(st, g) {
+			refused[g.Name][name] = errors.New(failingTrackers(st, g.Name, name))
+		}
+		next, synchronising := successor(st, g.Successors, refused[g.Name])
+		if next != "" {
+			return g.Name, next, false
+		}
+		group, late = g.Name, late || synchronising
+	}
+	return group, "", late
+}
+
+// successor returns a director that can become active without breaking connections and has not refused. late reports whether one is
+// still synchronising. It follows the daemon's ranking, which earlier releases lack.
+func successor(st *api.Cluster, ranking []string, refused map[string]error) (name string, late bool) {
+	place := func(m api.Member) int { return slices.Index(append(ranking, m.Name), m.Name) }
+	slices.SortStableFunc(st.Members, func(a, b api.Member) int { return place(a) - place(b) })
+	leaving := "" // the last choice
+	for _, m := range st.Members {
+		livePeer := m.Role == "director" && m.Name != st.Node && m.State == "alive"
+		switch {
+		case !livePeer || refused[m.Name] != nil:
+		case m.Behind:
+			late = true
+		case m.Leaving:
+			leaving = cmp.Or(leaving, m.Name)
+		default:
+			return m.Name, false
+		}
+	}
+	return leaving, late && leaving == ""
+}

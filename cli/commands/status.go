@@ -1,0 +1,245 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/cli/status"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/cmdline"
+	"github.com/drover-lb/drover/internal/conf/distconf"
+)
+
+// statusEvery is the interval of drover status --watch.
+const statusEvery = 2 * time.Second
+
+func statusCommand() *cli.Command {
+	return &cli.Command{
+		Name: "status", Usage: "show whether clients are served, with the VIPs, services and any problems",
+		UsageText: "drover status [--check | --watch] [-o FORMAT] [--director ADDRESS]",
+		Description: "The first line ends with the verdict: healthy, degraded or critical. The problems with their fixes, the VIPs and the " +
+			"services follow, shortened to one screen. -o wide shows all of them, with the traffic, and the nodes, leases and votes of a " +
+			"cluster. On a host without a director, it shows the real server's agent and the distributor.\n\n" +
+			"Exit status with --check: 0 healthy, 1 degraded, 2 critical, 3 unknown. Without it, the verdict does not affect the exit status.",
+		Flags: []cli.Flag{cmdline.DirectorFlag,
+			&cli.BoolFlag{Name: "check", Usage: "print only the verdict, and exit like a monitoring plugin"},
+			cmdline.NewFormatFlag("text", "wide", "json", "yaml"),
+			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every 2 seconds until Ctrl-C"},
+		},
+		OnUsageError: func(c *cli.Context, err error, sub bool) error {
+			if err = cmdline.UsageError(c, err, sub); slices.Contains(cmdline.Arguments(c), "--check") {
+				return cli.Exit(err, exitUnknown) // status 2 would mean critical
+			}
+			return err
+		},
+		Action: func(c *cli.Context) error {
+			if c.Bool("check") {
+				return checkStatus(c)
+			}
+			show := connect.Action(0, 0, statusAction)
+			if !c.Bool("watch") {
+				return show(c)
+			}
+			return output.Watch(c, statusEvery, show)
+		},
+	}
+}
+
+// statusReport is the state of the daemon that the command is connected to, or of the daemons on a host without a director.
+type statusReport struct {
+	director *status.Director // nil if host is set
+	host     *status.Host
+	verdict  *api.Verdict
+	fields   map[string]json.RawMessage // of the complete responses
+}
+
+// fetchStatus queries the daemon. If there is none at the default socket, it queries the other daemons of this host.
+func fetchStatus(ctx context.Context, c *cli.Context, d *api.Client) (*statusReport, error) {
+	about, err := d.Daemon(ctx)
+	if onlyOtherDaemons(c, err) {
+		return fetchOtherDaemons(ctx, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	host := new(status.Host)
+	switch about.Kind {
+	case admin.Distributor:
+		err = host.FetchDistributor(ctx, d)
+	case admin.Agent:
+		err = host.FetchAgent(ctx, d)
+	default:
+		return fetchDirector(ctx, c, d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return reportOfHost(host), nil
+}
+
+// fetchOtherDaemons queries the daemons of a host without a director. It returns noDirector if there are none.
+func fetchOtherDaemons(ctx context.Context, noDirector error) (*statusReport, error) {
+	host, ok, err := status.FetchHost(ctx, api.AgentSocket, distconf.DefaultSocket)
+	if !ok || err != nil {
+		return nil, cmp.Or(err, stoppedDaemons(), noDirector)
+	}
+	return reportOfHost(host), stoppedDaemons()
+}
+
+func reportOfHost(host *status.Host) *statusReport {
+	return &statusReport{host: host, verdict: host.Verdict(), fields: make(map[string]json.RawMessage)}
+}
+
+func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statusReport, err error) {
+	withFields := !forPeople(c)
+	v := &status.Director{Cluster: new(api.Cluster), Local: new(status.Local), Services: new(api.Services), Now: time.Now()}
+	r = &statusReport{director: v, fields: make(map[string]json.RawMessage)}
+	for _, part := range []struct {
+		name string
+		out  any
+	}{{"cluster", v.Cluster}, {"status", v.Local}, {"services", v.Services}} {
+		if part.name == "services" && c.String("output") == "text" {
+			v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: true, ActiveOnly: true})
+			if err != nil {
+				return nil, err
+			}
+			continue
+		}
+		raw, err := fetchPart(ctx, d, part.name, withFields)
+		if part.name == "status" && v.Cluster.Mode == api.Standalone { // a standalone director reports its drains in its status
+			delete(r.fields, "drains")
+		}
+		if err == nil && withFields {
+			err = r.addFields(raw)
+		}
+		if err := cmp.Or(err, json.Unmarshal(raw, part.out)); err != nil {
+			return nil, err
+		}
+	}
+	r.verdict = v.Services.Verdict
+	if r.verdict == nil {
+		r.verdict, err = d.Verdict(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	v.Result = *r.verdict
+	return r, nil
+}
+
+// fetchPart returns a response of a director. Unless complete is set, it lacks the tables, which grow with the real servers.
+func fetchPart(ctx context.Context, d *api.Client, name string, complete bool) (json.RawMessage, error) {
+	if name != "services" && !complete {
+		name += "?tables=false"
+	}
+	return d.Fields(ctx, name)
+}
+
+func forPeople(c *cli.Context) bool {
+	return c.String("output") == "text" || c.String("output") == output.AsWide
+}
+
+// addFields adds the fields of v that the report does not have yet.
+func (r *statusReport) addFields(v any) error {
+	var fields map[string]json.RawMessage
+	b, err := json.Marshal(v)
+	if err := cmp.Or(err, json.Unmarshal(b, &fields)); err != nil {
+		return err
+	}
+	for name, value := range fields {
+		if _, exists := r.fields[name]; !exists {
+			r.fields[name] = value
+		}
+	}
+	return nil
+}
+
+// completeFields adds what only the output for programs has.
+func (r *statusReport) completeFields(ctx context.Context, d *api.Client) error {
+	parts := []any{map[string]any{"verdict": r.verdict}}
+	switch {
+	case r.host != nil && r.host.Distributor != nil: // scripts read its state both at the top level and below "distributor"
+		parts = append(parts, r.host, r.host.Distributor)
+		if raw, err := d.Fields(ctx, "services"); err == nil { // d has no daemon if the command has found the distributor itself
+			parts = append(parts, raw)
+		}
+	case r.host != nil:
+		parts = append(parts, r.host)
+	case r.director.Cluster.Mode == api.Standalone: // it has the sinks and the sessions under separate keys
+		for _, name := range []string{"notify", "routing"} {
+			raw, err := d.Fields(ctx, name)
+			if err != nil && !api.IsMissingRoute(err) {
+				return err
+			}
+			if len(raw) > 0 && string(raw) != "null" {
+				r.fields[name] = raw
+			}
+		}
+	}
+	for _, part := range parts {
+		if err := r.addFields(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *statusReport) print(ctx context.Context, c *cli.Context, d *api.Client) error {
+	if !forPeople(c) {
+		if err := r.completeFields(ctx, d); err != nil {
+			return err
+		}
+		_, err := output.PrintAs(c.App.Writer, c.String("output"), r.fields)
+		return err
+	}
+	paint, wide, size := output.PaintFor(c), c.String("output") == output.AsWide, output.SizeOf(c.App.Writer)
+	if wide {
+		size = output.Size{}
+	}
+	return output.FitScreen(c.App.Writer, size, status.More, func(w io.Writer) error {
+		if r.host != nil {
+			return r.host.Print(w, paint, wide, time.Now())
+		}
+		r.director.Paint, r.director.Wide = paint, wide
+		return r.director.Print(w)
+	})
+}
+
+// onlyOtherDaemons reports whether err means that this host has no director, so that the status is that of its other daemons.
+func onlyOtherDaemons(c *cli.Context, err error) bool {
+	var none *api.ErrNoDirector
+	return errors.As(err, &none) && !c.IsSet("director") && !errors.Is(err, fs.ErrPermission)
+}
+
+// stoppedDaemons returns an error if daemons are configured on this host, but do not run.
+func stoppedDaemons() error {
+	stopped := status.Stopped("/etc/drover")
+	if len(stopped) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("configured on this host, but not running: %s (systemctl start %s)", strings.Join(stopped, ", "),
+		strings.Join(stopped, " "))
+	return cli.Exit(text, cmdline.ExitNoDirector)
+}
+
+// statusAction prints the state of the daemons that run, even if others are stopped.
+func statusAction(ctx context.Context, c *cli.Context, d *api.Client) error {
+	r, err := fetchStatus(ctx, c, d)
+	if r == nil {
+		return err
+	}
+	return cmp.Or(r.print(ctx, c, d), err)
+}

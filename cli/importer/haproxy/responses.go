@@ -1,0 +1,193 @@
+package haproxy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+// finish evaluates the rules for a response, and returns the rules that build gives for the action with their changes.
+func (t *translator) finish(s state, a site.Action, build func(site.Action) site.Rules) site.Rules {
+	type set struct {
+		proxy   *section
+		keyword string
+	}
+	var sets []set
+	for _, keyword := range []string{"http-response", "http-after-response"} {
+		for _, p := range slices.Compact([]*section{s.backend, t.front}) {
+			if p != nil && t.http && p.mode() == "http" && (a.Pool != "" || keyword == "http-after-response") {
+				sets = append(sets, set{p, keyword})
+			}
+		}
+	}
+	var from func(sets []set, s state) site.Rules
+	from = func(sets []set, s state) site.Rules {
+		if len(sets) == 0 {
+			a := a
+			a.Response, a.RateLimit = s.response, s.limits.RateLimit
+			return build(a)
+		}
+		s.proxy = sets[0].proxy
+		return t.run(t.rulesOf(s.proxy, sets[0].keyword), s, func(s state) site.Rules { return from(sets[1:], s) })
+	}
+	s.inResponse, s.response = true, a.Response
+	if a.From = t.front.notes; s.backend != nil {
+		a.From = s.backend.notes
+	}
+	return from(sets, s)
+}
+
+// respond returns the rules for a response of HAProxy itself. by is nil for its default.
+func (t *translator) respond(s state, by *line, answer site.Answer, fields ...site.Header) site.Rules {
+	a := site.Action{Settings: site.Settings{Answer: &answer, Response: fields}}
+	if by != nil {
+		a.By = by.st
+	}
+	if t.http && answer.Status >= 400 {
+		a.ErrorPages = t.pages
+	}
+	return t.finish(s, a, site.Do)
+}
+
+// answer translates the actions that end a request with a response.
+func (r *rule) answer(s state) site.Rules {
+	a := site.Answer{Status: cmp.Or(map[string]int{"return": 200, "tarpit": 500}[r.verb], 403)}
+	if r.verb == "tarpit" {
+		r.st.Approximate("the response is not delayed")
+	} else if r.http && (r.verb == "reject" || r.verb == "silent-drop") {
+		r.st.Approximate("the client gets 403, as a distributor closes no connection without a response")
+	}
+	var fields []site.Header
+	for i := 0; i < len(r.args); i += 2 {
+		switch key, value := r.args[i], r.arg(i+1); key {
+		case "status", "deny_status":
+			a.Status, _ = strconv.Atoi(value)
+		case "content-type":
+			a.ContentType = value
+		case "hdr":
+			i++
+			if text, err := r.format(r.arg(i+1), s); err == nil {
+				fields = append(fields, site.Header{Op: site.OpAdd, Name: value, Value: text})
+			} else {
+				r.st.Approximate(err.Error() + "; the response lacks the field")
+			}
+		case "default-errorfiles":
+			i--
+		default:
+			a.Body = r.body(key, value)
+		}
+	}
+	if a.Body == "" {
+		a.ContentType = ""
+	}
+	return r.respond(s, r.line, a, fields...)
+}
+
+// body returns the body that an option of return or deny specifies.
+func (r *rule) body(option, value string) string {
+	const maxBody = 64 << 10
+	if option == "file" {
+		path, _ := r.find(value)
+		if content, err := plaintext.ReadFile(path, maxBody); err == nil {
+			return string(content)
+		}
+	}
+	if option == "string" || option == "lf-string" && !strings.Contains(value, "%") {
+		return value
+	}
+	r.st.Approximate("the response has no body, as " + option + " is not a fixed text of up to 64 KiB on this host")
+	return ""
+}
+
+// errorPages returns the files that a proxy sends with errors.
+func (t *translator) errorPages(r *reader) (pages site.Fields) {
+	for _, l := range slices.Backward(r.takeAll("errorfile")) {
+		status, _ := strconv.Atoi(l.word(1))
+		path := t.below("", l.word(2))
+		switch {
+		case !t.http, slices.ContainsFunc(pages, func(f site.Field) bool { return f.Name == l.word(1) }):
+		case status < 400:
+			l.st.Omit("only errors have pages")
+		case site.PageExists(path, l.st):
+			l.st.Differs("only the body is used, not the status and the header fields in the file")
+			pages = slices.Insert(pages, 0, site.Field{Name: l.word(1), Value: path})
+		}
+	}
+	return pages
+}
+
+// redirection is the arguments of a redirect.
+type redirection struct {
+	kind, to               string
+	status                 int
+	dropQuery, appendSlash bool
+	cookies                []site.Header
+}
+
+func (r *rule) redirection() (out redirection, err error) {
+	out.status = 302
+	for i := 0; i < len(r.args); i++ {
+		switch w := r.args[i]; w {
+		case "location", "prefix", "scheme":
+			i++
+			out.kind, out.to = w, r.arg(i)
+		case "code":
+			i++
+			out.status, _ = strconv.Atoi(r.arg(i))
+		case "drop-query":
+			out.dropQuery = true
+		case "append-slash":
+			out.appendSlash = true
+		case "set-cookie", "clear-cookie":
+			i++
+			attributes := map[string]string{"set-cookie": "; path=/;", "clear-cookie": "; path=/; Max-Age=0;"}[w]
+			out.cookies = append(out.cookies, site.Header{Op: site.OpAdd, Name: "Set-Cookie", Value: r.arg(i) + attributes})
+		default:
+			return out, fmt.Errorf("a redirect has no option %s", w)
+		}
+	}
+	return out, nil
+}
+
+func (r *rule) redirect(s state) site.Rules {
+	x, err := r.redirection()
+	location := x.to
+	if x.kind == "scheme" {
+		location += "://%[req.fhdr(host)]"
+	}
+	if err == nil && (r.word(0) != "redirect" || x.kind == "scheme") { // the directive redirect has no log format
+		location, err = r.format(location, s)
+	}
+	if err == nil && x.kind != "location" && (s.path.QueryChanged() || x.appendSlash && s.path.Changed()) {
+		err = errors.New("a redirect cannot use the result of this rewrite")
+	}
+	if err != nil {
+		return site.Close(r.st, err)
+	}
+	path, groups := s.path.Template()
+	to := func(location string) site.Rules {
+		a := site.Action{Settings: site.Settings{Redirect: &site.Redirect{Location: location, Status: x.status}, Response: x.cookies}, By: r.st}
+		return r.finish(s, a, func(a site.Action) site.Rules { return site.RedirectOn(r.bind.port, a, groups) })
+	}
+	if x.kind == "location" {
+		return to(location)
+	}
+	if location == "/" {
+		location = ""
+	}
+	slash := site.Value{Match: site.Ends, Text: "/"}
+	hasSlash := site.Test(site.KeyPath, "", slash)
+	if location += path; !x.dropQuery {
+		location, hasSlash = location+"{query}", site.Test(site.KeyHeader, site.Target, slash)
+	}
+	if x.appendSlash {
+		return site.If(hasSlash, to(location), to(location+"/"))
+	}
+	return to(location)
+}

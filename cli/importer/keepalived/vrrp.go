@@ -1,0 +1,140 @@
+package keepalived
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cli/importer"
+)
+
+// instance is a vrrp_instance: addresses that move together.
+type instance struct {
+	node       *Node
+	name       string
+	iface      string
+	priority   int64
+	preempt    string
+	tracked    []tracked
+	sync       *Node // its vrrp_sync_group, or nil
+	group      string
+	first, end int // its VIPs in the result
+}
+
+func (c *converter) vrrp(n *Node) {
+	v := &instance{node: n, name: n.arg(0), iface: c.iface, group: spec.DefaultGroup, first: len(c.out.VIPs)}
+	if i := n.get("interface"); i != nil {
+		v.iface = i.arg(0)
+	}
+	if v.priority = n.get("priority").number(1, 255, 100); v.priority == 255 {
+		n.get("priority").approximate("the highest priority of a director is 254")
+		v.priority = 254
+	}
+	v.preempt = preempt(n)
+	for _, line := range append(n.entries("virtual_ipaddress"), n.entries("virtual_ipaddress_excluded")...) {
+		c.vip(v, line)
+	}
+	v.tracked = append(c.trackedScripts(n), c.trackedInterfaces(n)...)
+	for _, key := range []string{"use_vmac", "use_vmac_addr", "use_ipvlan"} {
+		if mac := n.get(key); mac != nil {
+			mac.refuse(noMAC)
+			c.out.VirtualMAC = true
+		}
+	}
+	if strict := cmp.Or(n.get("strict_mode"), c.globals.get("vrrp_strict")); strict.on() && !c.acceptsStrictly(n) {
+		strict.refuse("it implies no_accept, but " + acceptsAll)
+	}
+	v.end = len(c.out.VIPs)
+	c.instances = append(c.instances, v)
+}
+
+// acceptsStrictly reports whether accept applies to an instance in strict mode. That needs version 3 of VRRP, which IPv6 implies.
+func (c *converter) acceptsStrictly(n *Node) bool {
+	version, vips := cmp.Or(n.get("version"), c.globals.get("vrrp_version")), n.entries("virtual_ipaddress")
+	return n.get("accept") != nil && (version != nil && version.arg(0) == "3" || len(vips) > 0 && strings.Contains(vips[0].Words[0], ":"))
+}
+
+// preempt returns the value of preempt: for directors, "" for the default. keepalived preempts unless a backup has nopreempt.
+func preempt(n *Node) string {
+	master := false
+	if s := n.get("state"); s != nil {
+		master = s.arg(0) == "MASTER"
+	}
+	no, delay := n.get("nopreempt"), n.get("preempt_delay")
+	n.get("preempt")
+	if master {
+		for _, line := range []*Node{no, delay} {
+			if line != nil {
+				line.approximate("it has no effect with state MASTER")
+			}
+		}
+		return "true"
+	}
+	switch {
+	case no != nil:
+		return ""
+	case delay != nil:
+		return delay.seconds(0, time.Hour, 0).String()
+	}
+	return "true"
+}
+
+// vip reads a line such as "192.0.2.10/24 dev eth1 label eth1:0".
+func (c *converter) vip(v *instance, n *Node) {
+	text := n.Words[0]
+	a, err := netip.ParsePrefix(text)
+	if err != nil {
+		var addr netip.Addr
+		if addr, err = netip.ParseAddr(text); err == nil {
+			a = netip.PrefixFrom(addr, addr.BitLen())
+		}
+	}
+	if err != nil {
+		n.refuse("not an address: expected one such as 192.0.2.10/24; replace a placeholder by the VIP")
+		return
+	}
+	n.done()
+	vip := spec.VIP{Prefix: a, Interface: v.iface, Group: spec.DefaultGroup}
+	for i := 1; i < len(n.Words); i++ {
+		switch w := n.Words[i]; w {
+		case "dev":
+			vip.Interface = cmp.Or(c.parents[n.arg(i)], n.arg(i))
+			i++
+		case "scope", "peer":
+			if n.arg(i) != "global" {
+				n.refuse("the VIP is added without %s %s", w, n.arg(i))
+			}
+			i++
+		case "noprefixroute":
+			if !a.IsSingleIP() {
+				n.refuse("the VIP is added without noprefixroute; remove its prefix length to avoid the route")
+			}
+		case "label", "brd", "broadcast":
+			n.approximate("%s is not set", w)
+			i++
+		case "preferred_lft":
+			if n.arg(i) != "0" {
+				n.refuse("VIPs have preferred_lft 0, so that the host does not connect from them")
+			}
+			i++
+		case "no_track", "no-track":
+			n.refuse("a director always tracks the interface of a VIP")
+		case "use_vmac":
+			n.refuse(noMAC)
+			c.out.VirtualMAC = true
+		default:
+			n.approximate("%s is not set", w)
+		}
+	}
+	if i := slices.IndexFunc(c.out.VIPs, func(o importer.VIP) bool { return o.Prefix.Addr() == a.Addr() }); i >= 0 {
+		n.mark(importer.Translated, "an earlier line has the same address")
+		if first := c.out.VIPs[i].Interface; first != vip.Interface {
+			n.refuse("a VIP has one interface, and an earlier line puts this one on %s", first)
+		}
+		return
+	}
+	c.out.VIPs = append(c.out.VIPs, importer.VIP{VIP: vip, From: n.At})
+}

@@ -1,0 +1,24 @@
+package director
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/drover-lb/drover/internal/notify"
+)
+
+// Event is a [notify.Event] without its source and time, which the recipient adds. Existing programs require a separate type.
+type Event notify.Event
+
+// events handles events. It may be called from any goroutine and does not block.
+type events func(Event)
+
+// add reports an event with a formatted text.
+func (e events) add(level slog.Level, kind, format string, args ...any) {
+	e(Event{Level: level, Kind: kind, Text: fmt.Sprintf(format, args...)})
+}
+
+// of returns a function that reports events of one kind.
+func (e events) of(kind string) func(level slog.Level, format string, args ...any) {
+	return func(level slog.Level, format string, args ...any) { e.add(level, kind, format, args...) }
+}

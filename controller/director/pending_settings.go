@@ -1,0 +1,28 @@
+package director
+
+import (
+	"cmp"
+	"log/slog"
+	"strings"
+
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/conf/sink"
+)
+
+// reportPending reports the keys of a reloaded file that take effect at the next start.
+func (d *Director) reportPending(f *spec.File) {
+	keys := gossip.PendingKeys(d.Settings, cmp.Or(f.Cluster, d.Settings))
+	if f.Director.Socket != d.atStart.Socket {
+		keys = append(keys, "director.socket")
+	}
+	if f.Director.CheckMark != d.atStart.CheckMark {
+		keys = append(keys, "director.check_mark")
+	}
+	if len(keys) > 0 {
+		d.events.add(slog.LevelWarn, sink.Reload, "changes to these keys take effect at the next start: %s", strings.Join(keys, ", "))
+	}
+	if err := gossip.ReportPending(d.Node, keys, "run drover restart on "+d.Settings.Name); err != nil {
+		d.log.Warn("failed to report the changes that need a restart", "error", err)
+	}
+}

@@ -1,0 +1,171 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/controller/pager/incident"
+	"github.com/drover-lb/drover/controller/pager/rolehook"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+// Notifications sends events to the sinks of this director. Every director sees the events of services and real servers; only the one that is
+// active for the group of the VIP reports them, so that each event is reported once.
+type Notifications struct {
+	notifier  *notify.Notifier
+	log       *Log
+	name      string // of this director
+	label     string // of the cluster; "" for a standalone director
+	start     int64  // in milliseconds since 1970; makes the IDs of each run unique
+	cluster   atomic.Pointer[director.Director]
+	hooks     atomic.Pointer[rolehook.Runner]
+	pager     atomic.Pointer[incident.Pager]
+	incidents atomic.Uint64 // counts their events
+}
+
+// NewNotifications sends the events of log to the sinks of a director's file. It is called before the first event.
+func NewNotifications(f *spec.File, log *Log, o notify.Options) (*Notifications, error) {
+	t := &Notifications{log: log, start: time.Now().UnixMilli()}
+	if f.Cluster != nil {
+		t.name, t.label = f.Cluster.Name, f.Cluster.Label
+	} else {
+		host, _ := os.Hostname()
+		t.name, _, _ = strings.Cut(host, ".")
+	}
+	o.Tell, o.Outdated, o.Trouble = t.mustSend, t.outdated, log.sinkProblem
+	o.Accepted = t.accepted
+	var err error
+	if t.notifier, err = notify.New(o); err != nil {
+		return nil, err
+	}
+	t.notifier.Set(f.Notify)
+	log.notify = t.add
+	return t, nil
+}
+
+// SetSinks replaces the sinks.
+func (t *Notifications) SetSinks(list []sink.Sink) { t.notifier.Set(list) }
+
+// SetDirector sets the director that knows which groups of VIPs are active here. Until then all events are sent.
+func (t *Notifications) SetDirector(d *director.Director) { t.cluster.Store(d) }
+
+// SetHooks sets the runner of the role hooks.
+func (t *Notifications) SetHooks(r *rolehook.Runner) { t.hooks.Store(r) }
+
+// Hooks returns the state of the role hooks.
+func (t *Notifications) Hooks() []rolehook.Status {
+	if r := t.hooks.Load(); r != nil {
+		return r.Status()
+	}
+	return nil
+}
+
+// Run sends notifications until ctx ends.
+func (t *Notifications) Run(ctx context.Context) error { return t.notifier.Run(ctx) }
+
+// add passes an event to the sinks. seq is its number in the log.
+func (t *Notifications) add(seq uint64, e notify.Event) {
+	e.ID, e.Director, e.Cluster = fmt.Sprintf("%s-%d-%d", t.name, t.start, seq), t.name, t.label
+	if d := t.cluster.Load(); d != nil {
+		e.Mark = d.Roles.Active()
+	}
+	t.notifier.Add(e)
+}
+
+// NewPager returns the pager that sends incidents to these sinks. It is called once, after [Notifications.SetDirector].
+func (t *Notifications) NewPager(log *slog.Logger) *incident.Pager {
+	d := t.cluster.Load()
+	p := incident.New(incident.Options{Node: d.Node, Foreign: d.Foreign, Sinks: t, DataDir: t.log.DataDir(), Log: log})
+	t.pager.Store(p)
+	return p
+}
+
+// IncidentSinks implements [incident.Sinks].
+func (t *Notifications) IncidentSinks() map[string]slog.Level {
+	return t.notifier.Subscribers(sink.Incident)
+}
+
+// SendIncident implements [incident.Sinks]. The log does not store the event, because it repeats others.
+func (t *Notifications) SendIncident(name string, e notify.Event) {
+	e.ID, e.Director, e.Cluster = fmt.Sprintf("%s-%d-incident-%d", t.name, t.start, t.incidents.Add(1)), t.name, t.label
+	t.notifier.AddTo(name, e)
+}
+
+// RetainIncidents implements [incident.Sinks].
+func (t *Notifications) RetainIncidents(name string, keep func(*notify.Event) bool) {
+	t.notifier.Retain(name, func(e *notify.Event) bool { return e.Kind != sink.Incident || keep(e) })
+}
+
+// accepted implements Accepted of [notify.Options].
+func (t *Notifications) accepted(name string, e *notify.Event) {
+	if e.Kind == sink.Incident {
+		t.pager.Load().Accepted(name, e)
+	}
+}
+
+// outdated implements Outdated of [notify.Options]. A director that is cut off finds the whole site down, while its successor knows better.
+func (t *Notifications) outdated(ctx context.Context, e *notify.Event) (outdated, known bool) {
+	d := t.cluster.Load()
+	switch opened := incident.Doubtful(e); {
+	case d == nil:
+	case !opened.IsZero(): // the director of the first group sends all incidents
+		outdated, known = d.ServedElsewhere(ctx, "", opened)
+		return outdated && t.pager.Load().Retract(e), known
+	case e.Kind == sink.Verdict, e.Kind == sink.Health:
+		return d.ServedElsewhere(ctx, e.Service, e.Time)
+	}
+	return false, true
+}
+
+// mustSend implements Tell of [notify.Options].
+func (t *Notifications) mustSend(ctx context.Context, e *notify.Event) bool {
+	d := t.cluster.Load()
+	if d == nil || !seenByAll(e) {
+		return true
+	}
+	active, _ := e.Mark.([]string)
+	return d.Speaks(ctx, e.Service, e.Time, active)
+}
+
+// seenByAll reports whether all directors see an event, and not only this one.
+func seenByAll(e *notify.Event) bool {
+	return e.Service != "" || e.Server != "" || e.Kind == sink.Gossip
+}
+
+// Sinks returns the state of the sinks.
+func (t *Notifications) Sinks() []notify.Status { return t.notifier.Status() }
+
+// Test sends a test event, and returns the responses.
+func (t *Notifications) Test(ctx context.Context, x api.SinkTest) ([]api.SinkTested, error) {
+	now := time.Now()
+	list, err := t.notifier.Test(ctx, x.Sink, notify.Event{
+		ID: fmt.Sprintf("%s-%d-test-%d", t.name, t.start, now.UnixNano()), Time: now, Director: t.name, Cluster: t.label, Kind: sink.Test,
+		Text: "test event, requested by " + cmp.Or(plaintext.Clip(x.Who, replica.MaxWho), "somebody"),
+	})
+	if err != nil {
+		return nil, admin.Refuse(http.StatusNotFound, "%v", err)
+	}
+	out := []api.SinkTested{}
+	for _, a := range list {
+		r := api.SinkTested{Name: a.Name, Kind: a.Kind, Took: a.Took.Seconds(), Said: a.Said}
+		if a.Err != nil {
+			r.Error = a.Err.Error()
+		}
+		out = append(out, r)
+	}
+	return out, nil
+}

@@ -1,0 +1,208 @@
+package events
+
+import (
+	"encoding/json"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
+)
+
+func TestSeenByAll(t *testing.T) {
+	ev := NewLog(slog.New(slog.DiscardHandler))
+	var got []string
+	ev.notify = func(_ uint64, e notify.Event) {
+		if seenByAll(&e) {
+			got = append(got, e.Kind)
+		}
+	}
+	ev.Health(health.Event{Service: "web", Server: "web1", Bad: true})
+	ev.Health(health.Event{Service: "web", Server: "web1", Weight: true})
+	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1"})
+	ev.Director(director.Event{Kind: sink.Health, Server: "web1", Text: "x"})
+	ev.sinkProblem(slog.LevelError, "ops", "x")
+	for _, kind := range []string{sink.Role, sink.Tracker, sink.Conflict, sink.Gossip, sink.Spec, sink.Late} {
+		ev.Add(slog.LevelInfo, kind, "x")
+	}
+	if want := "health weights drain health gossip"; strings.Join(got, " ") != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+// newStandalone returns the events of a standalone director that sends them to a webhook.
+func newStandalone(t *testing.T) (ev *Log, sinks *Notifications, got chan map[string]string) {
+	got = make(chan map[string]string, 100)
+	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		b, _ := io.ReadAll(r.Body)
+		var e map[string]string
+		if err := json.Unmarshal(b, &e); err != nil {
+			t.Errorf("%s: %v", b, err)
+		}
+		text, named := strings.CutSuffix(e["text"], " [drover/"+e["director"]+"]")
+		if !named {
+			t.Errorf("the text does not name its origin: %s", b)
+		}
+		e["text"] = text
+		got <- e
+	}))
+	ev = NewLog(slog.New(slog.DiscardHandler))
+	sinks, err := NewNotifications(&spec.File{}, ev, notify.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sinks.SetSinks([]sink.Sink{{Name: "ops", Events: sink.DefaultKinds(), Timeout: time.Minute, Webhook: &sink.Webhook{URL: srv.URL}},
+		{Name: "broken", Events: []string{sink.Role}, Timeout: time.Minute, Script: &sink.Script{Command: []string{"/none/such"}, User: "nobody"}}})
+	t.Cleanup(srv.Close)
+	runtest.Start(t, sinks.Run)
+	return ev, sinks, got
+}
+
+func TestNotifications(t *testing.T) {
+	ev, sinks, got := newStandalone(t)
+	host, _ := os.Hostname()
+	host, _, _ = strings.Cut(host, ".")
+	ev.Health(health.Event{Service: "web", Server: "web1", State: "up", Text: "is up", First: true}) // not worth a notification
+	ev.Health(health.Event{Service: "web", Server: "web2", State: "down", Text: "is down: no answer", Bad: true, First: true})
+	ev.Health(health.Event{Service: "web", Text: "the sorry server answers", Bad: true})
+	ev.Add(slog.LevelInfo, "zero", "counters reset") // not among the events of the sink
+	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1", State: "expired", Text: "web/web1: 3 connections left", Bad: true})
+	ev.Add(slog.LevelError, "reload", "line\nbreak")
+	for _, want := range []map[string]string{
+		{"kind": "health", "level": "warn", "service": "web", "server": "web2", "state": "down", "text": "web: web2 is down: no answer"},
+		{"kind": "health", "level": "warn", "service": "web", "text": "web: the sorry server answers"},
+		{"kind": "drain", "level": "warn", "service": "web", "server": "web1", "state": "expired", "text": "web/web1: 3 connections left"},
+		{"kind": "reload", "level": "error", "text": "line break"},
+	} {
+		e := <-got
+		if e["director"] != host || !strings.HasPrefix(e["id"], fmt.Sprintf("%s-%d-", host, sinks.start)) || e["time"] == "" {
+			t.Errorf("%v", e)
+		}
+		for _, k := range []string{"director", "id", "time"} {
+			delete(e, k)
+		}
+		if fmt.Sprint(e) != fmt.Sprint(want) {
+			t.Errorf("got %v, want %v", e, want)
+		}
+	}
+	if list := ev.After(t.Context(), 0); len(list) != 6 || list[1].Server != "web2" || list[1].Level != "warn" || list[4].State != "expired" {
+		t.Errorf("the history has %+v", list)
+	}
+}
+
+func TestTestSinks(t *testing.T) {
+	ev, sinks, got := newStandalone(t)
+	if _, err := sinks.Test(t.Context(), api.SinkTest{Sink: "nobody"}); err == nil || err.Error() != `unknown sink "nobody": the sinks are [ops broken]` {
+		t.Error(err)
+	}
+	list, err := sinks.Test(t.Context(), api.SinkTest{Who: "me@here"})
+	if err != nil || len(list) != 2 || list[0].Error != "" || list[0].Kind != "webhook" || !strings.Contains(list[1].Error, "cannot be run") {
+		t.Errorf("%+v, %v", list, err)
+	}
+	if e := <-got; e["kind"] != "test" || e["text"] != "test event, requested by me@here" || e["level"] != "info" {
+		t.Errorf("%v", e)
+	}
+	ev.Add(slog.LevelInfo, sink.Role, "active")
+	<-got
+	for { // the broken sink is tested concurrently
+		if l := sinks.Sinks(); l[1].Dropped == 1 && !l[1].Failing.IsZero() && l[0].Sent == 1 {
+			break
+		}
+		time.Sleep(time.Millisecond)
+	}
+	var kinds []string
+	for seq := uint64(0); len(kinds) < 2; { // the event is added right after the counters are updated
+		for _, e := range ev.After(t.Context(), seq) {
+			kinds, seq = append(kinds, e.Kind+" "+e.Sink), e.Seq
+		}
+	}
+	if !slices.Equal(kinds, []string{"role ", "notify broken"}) {
+		t.Errorf("the history has %q", kinds)
+	}
+	sinks.SetSinks(nil)
+	if _, err := sinks.Test(t.Context(), api.SinkTest{}); err == nil || !strings.Contains(err.Error(), "no sink is configured") {
+		t.Error(err)
+	}
+	if l := sinks.Sinks(); l == nil || len(l) > 0 { // nil would be null in JSON
+		t.Errorf("%+v", l)
+	}
+}
+
+// The kind of each event can be selected in a file.
+func TestKindsOfEvents(t *testing.T) {
+	var paths []string
+	for _, pattern := range []string{"../*/*.go", "../../server/*/*.go", "../../server/*.go", "../../director/*.go"} {
+		list, err := filepath.Glob(pattern)
+		if err != nil || len(list) == 0 {
+			t.Fatalf("%s: %d files, %v", pattern, len(list), err)
+		}
+		paths = append(paths, list...)
+	}
+	seen := make(map[string]bool)
+	for _, path := range paths {
+		f, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		ast.Inspect(f, func(n ast.Node) bool {
+			call, ok := n.(*ast.CallExpr)
+			if !ok {
+				return true
+			}
+			if lit, ok := kindArgument(call).(*ast.BasicLit); ok {
+				kind, _ := strconv.Unquote(lit.Value)
+				seen[kind] = true
+				if !slices.Contains(sink.Kinds, kind) {
+					t.Errorf("%s: the kind %q is not in sink.Kinds", path, kind)
+				}
+			}
+			return true
+		})
+	}
+	if len(seen) < 10 {
+		t.Errorf("found only %v", seen)
+	}
+	byConstant := []string{sink.Role, sink.Health, sink.Drain, sink.Weights, sink.Reload, sink.Notify, sink.Verdict, sink.RoleHook}
+	for _, k := range sink.Kinds {
+		if !seen[k] && !slices.Contains(byConstant, k) {
+			t.Errorf("no event has the kind %s", k)
+		}
+	}
+}
+
+// kindArgument returns the kind in a call that adds an event, or that returns such a function for a part; nil for other calls.
+func kindArgument(call *ast.CallExpr) ast.Expr {
+	switch fun, ok := call.Fun.(*ast.SelectorExpr); {
+	case !ok:
+	case fun.Sel.Name == "of" && len(call.Args) == 1:
+		return call.Args[0]
+	case strings.EqualFold(fun.Sel.Name, "add") && len(call.Args) >= 3:
+		if strings.Contains(strings.ToLower(types.ExprString(call.Args[0])), "level") {
+			return call.Args[1]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,281 @@
+package incident
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+func TestHandoverWithEmptyQueuesSendsNothing(t *testing.T) {
+	s := newSite(t)
+	s.run(60, down("mx1"), certificate)
+	s.run(60, down("mx1"))
+	s.sent, s.active = nil, "d2"
+	s.restart(s.d1)
+	s.run(60, down("mx1"))
+	s.expect()
+	s.run(60)
+	s.expect("d2 resolved host/mx1")
+}
+
+func TestFailoverRepeatsOpenIncidentsAndRecentEnds(t *testing.T) {
+	s := newSite(t)
+	s.run(60, down("mx2"))
+	s.run(600)
+	s.run(60, with(allDown, certificate)...)
+	s.run(60, allDown...)
+	s.sent, s.active, s.failed = nil, "d2", []string{"d1"}
+	s.run(20, with(allDown, s.failover("d1"))...)
+	s.expect("d2 open outage/service/web", "d2 resolved certificate/a.pem", "d2 open host/d1")
+}
+
+func TestNextProcessSendsWhatWasQueued(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink = ""
+	s.run(60, certificate)
+	s.d1.cutOff = true
+	s.run(7200, allDown...)
+	s.restart(s.d1)
+	s.d1.cutOff = false
+	s.run(20, allDown...)
+	s.expect("d1 open certificate/a.pem", webFails, "d1 resolved certificate/a.pem")
+}
+
+func TestStandbyDeliversWhatTheSenderCannot(t *testing.T) {
+	for name, fail := range map[string]func(d *director){
+		"is cut off":  func(d *director) { d.cutOff = true },
+		"is rejected": func(d *director) { d.rejected = true },
+		"has no sink": func(d *director) { d.sink = "" },
+		"is stalled":  func(d *director) { d.stalled = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			fail(s.d1)
+			s.run(30, allDown...)
+			s.expect("d2 open outage/service/web")
+			s.run(40)
+			s.expect("d2 resolved outage/service/web")
+			s.d1.cutOff, s.d1.rejected = false, false
+			s.run(60)
+			s.expect()
+		})
+	}
+}
+
+func TestRejectedMessageIsOfferedAgain(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink, s.d1.rejected = "", true
+	s.run(600, allDown...)
+	s.d1.rejected = false
+	s.run(30, allDown...)
+	s.expect(webFails)
+}
+
+func TestSinkWithAnotherNameGetsOnlyWhatConcernsIt(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink = "other"
+	s.run(60, down("mx1"), certificate)
+	s.run(60, down("mx1"))
+	s.expect("d1 open certificate/a.pem", "d1 open host/mx1", "d1 resolved certificate/a.pem")
+	s.active = "d2"
+	s.run(60, down("mx1"))
+	s.run(60)
+	s.expect("d2 open host/mx1", "d2 resolved host/mx1", "d1 resolved host/mx1")
+}
+
+func TestSinkForErrorsGetsOnlyOutages(t *testing.T) {
+	s := newSite(t)
+	s.d1.level, s.d2.level = slog.LevelError, slog.LevelError
+	s.run(60, with(allDown, certificate)...)
+	s.run(60)
+	s.expect(webFails, webRecovers)
+	if s.d1.deliver(s.now) || s.d2.deliver(s.now) {
+		t.Error("a director still waits for a delivery")
+	}
+}
+
+// The sink of a director that was cut off accepts an old message before that director learns of the end.
+func TestLateBeginningIsEndedAgain(t *testing.T) {
+	s := newSite(t)
+	s.d1.cutOff = true
+	s.run(30, certificate)
+	s.isolated, s.active = map[string][]api.Problem{"d1": nil}, "d2"
+	late := *s.d1.ledger.open()[0]
+	s.run(60)
+	s.d1.cutOff = false
+	s.d1.courier.accepted("pager", late, s.now)
+	s.isolated = nil
+	s.run(40)
+	s.expect("d2 open certificate/a.pem", "d2 resolved certificate/a.pem", "d1 resolved certificate/a.pem")
+}
+
+func TestIsolatedDirectorOnlyReportsThat(t *testing.T) {
+	s := newSite(t)
+	s.run(60, certificate)
+	s.isolated = map[string][]api.Problem{"d2": {vipDown(webVIP), noSpareVote, down("web2")}}
+	s.run(10, certificate)
+	s.isolated["d2"] = with(allDown, s.isolated["d2"]...)
+	s.run(60, certificate)
+	s.isolated = nil
+	s.run(60, certificate)
+	s.expect("d1 open certificate/a.pem", "d2 open outage/vip/10.0.0.100", "d1 resolved outage/vip/10.0.0.100")
+}
+
+// Its queue drops the message, because another director has served.
+func TestViewOfADirectorThatWasCutOffDoesNotSpread(t *testing.T) {
+	s := newSite(t)
+	s.isolated, s.d2.cutOff = map[string][]api.Problem{"d2": {vipDown(webVIP)}}, true
+	s.run(60)
+	s.isolated = nil
+	s.run(60)
+	s.expect()
+	if len(s.d2.queue) != 1 || Doubtful(&s.d2.queue[0]).IsZero() || len(s.d2.ledger.open()) > 0 {
+		t.Errorf("the queue has %+v, and %d incidents are open", s.d2.queue, len(s.d2.ledger.open()))
+	}
+}
+
+func TestStandbyDeliversWhileNoDirectorIsActive(t *testing.T) {
+	s := newSite(t)
+	s.active, s.d1.cutOff = "", true
+	s.run(40, vipDown(webVIP))
+	s.expect("d2 open outage/vip/10.0.0.100")
+}
+
+func TestDirectorThatWasDownReopensNothing(t *testing.T) {
+	s := newSite(t)
+	s.run(60, certificate)
+	s.failed = []string{"d2"}
+	s.run(7200)
+	s.sent, s.failed, s.active = nil, nil, "d2"
+	s.restart(s.d2)
+	s.run(60)
+	s.expect()
+}
+
+func TestManyEndsAtOnce(t *testing.T) {
+	const n = maxEnds + 10
+	for _, sinkFails := range []bool{false, true} {
+		s := newSite(t)
+		s.d2.sink = ""
+		var problems []api.Problem
+		for i := range n {
+			problems = append(problems, problem.CertificateExpires.New(problem.Details{Subject: fmt.Sprint(i, ".pem")}))
+			s.run(20, problems...)
+		}
+		s.sent, s.d1.rejected = nil, sinkFails
+		s.run(600)
+		s.d1.rejected = false
+		s.run(60)
+		ended := make(map[string]bool)
+		for _, e := range s.sent {
+			ended[e.Key] = true
+		}
+		if len(ended) != n || len(s.sent) != n {
+			t.Errorf("%d messages have ended %d of %d incidents", len(s.sent), len(ended), n)
+		}
+		if kept := len(s.d1.ledger.incidents); kept != maxEnds {
+			t.Errorf("%d ends are kept", kept)
+		}
+	}
+}
+
+// queues are sinks that accept nothing.
+type queues map[string][]notify.Event
+
+func (q queues) IncidentSinks() map[string]slog.Level {
+	levels := make(map[string]slog.Level)
+	for name := range q {
+		levels[name] = slog.LevelInfo
+	}
+	return levels
+}
+
+func (q queues) SendIncident(sink string, e notify.Event) { q[sink] = append(q[sink], e) }
+
+func (q queues) RetainIncidents(sink string, keep func(*notify.Event) bool) {
+	q[sink] = slices.DeleteFunc(q[sink], func(e notify.Event) bool { return !keep(&e) })
+}
+
+func TestWhatStaysInAQueue(t *testing.T) {
+	now, first := time.Now(), []string{"first"}
+	ended := incident{Key: "k", Severity: problem.Degraded, Message: 2, Ended: now, Audience: first}
+	delivered, expired := ended, ended
+	delivered.Delivered, expired.Ended = first, now.Add(-maxEndAge-time.Second)
+	for name, c := range map[string]struct {
+		in        incident
+		queued    int64 // a message; 0 for none
+		overtaken bool
+		want      int // events in the queue
+	}{
+		"an undelivered end":                 {ended, 0, false, 1},
+		"it is too old":                      {expired, 0, false, 0},
+		"another director has delivered it":  {delivered, 2, false, 0},
+		"a later message than that":          {delivered, 3, false, 1},
+		"an older message has arrived since": {delivered, 2, true, 1},
+	} {
+		q := queues{"first": nil, "second": nil}
+		d := newDesk("d1", q)
+		d.ledger.incidents["k"] = &c.in
+		if c.queued > 0 {
+			q["first"] = []notify.Event{{Key: "k", Mark: incident{Message: c.queued}}}
+		}
+		if c.overtaken { // the repetition is in the queue
+			d.courier.routes[route{"first", "k"}] = &progress{message: 2, due: now.Add(requeueDelay), acceptedAt: now}
+		}
+		busy := d.courier.deliver(now, func(string) time.Duration { return 0 })
+		if len(q["first"]) != c.want || busy != (c.want > 0) {
+			t.Errorf("%s: the queue has %d events, and busy is %t", name, len(q["first"]), busy)
+		}
+	}
+}
+
+func TestDelayOfAnotherDirectorsMessage(t *testing.T) {
+	withSink := gossip.Incidents{Sinks: []string{"pager"}}
+	for name, c := range map[string]struct {
+		sender, other string
+		peer          peer
+		want          time.Duration
+	}{
+		"the sender":                {"d2", "d1", peer{withSink, true}, handoverDelay},
+		"the first standby":         {"d0", "d3", peer{withSink, true}, relayDelay},
+		"the second standby":        {"d0", "d1", peer{withSink, true}, 2 * relayDelay},
+		"the first one has failed":  {"d0", "d1", peer{withSink, false}, relayDelay},
+		"the first one has no sink": {"d0", "d1", peer{alive: true}, relayDelay},
+	} {
+		q, began := queues{"pager": nil}, time.Now()
+		d := newDesk("d2", q)
+		d.sender, d.peers, d.ledger.sinks = c.sender, map[string]peer{c.other: c.peer}, withSink.Sinks
+		d.ledger.incidents["k"] = &incident{Key: "k", Severity: problem.Degraded, Message: 1, Author: "d0"}
+		var waited time.Duration
+		for d.deliver(began); len(q["pager"]) == 0 && waited < time.Minute; d.deliver(began.Add(waited)) {
+			waited += time.Second
+		}
+		if waited != c.want {
+			t.Errorf("%s: got %s, want %s", name, waited, c.want)
+		}
+	}
+}
+
+func TestSenderWithoutAnActiveDirector(t *testing.T) {
+	members := []api.Member{{Name: "agent", Role: "realserver", State: "alive"}, {Name: "d1", Role: "director", State: "alive"}}
+	for want, c := range map[string]*api.Cluster{"d2": {}, "d1": {Groups: []api.Group{{}}, Members: members}} {
+		if got := newDesk("d2", queues{}).chooseSender(c); got != want {
+			t.Errorf("%+v: got %s, want %s", c, got, want)
+		}
+	}
+}
+
+func TestPlannedWorkOfALostDirectorIsOutdated(t *testing.T) {
+	s := newSite(t)
+	s.planned, s.failed = true, []string{"d2"}
+	s.d2.published.Planned = map[string]time.Time{"overdue " + fmt.Sprint(shortage.Key()): s.now.Add(-2 * time.Hour)}
+	s.run(10, shortage)
+	s.expect()
+}

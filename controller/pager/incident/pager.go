@@ -1,0 +1,174 @@
+package incident
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+// deliveryInterval is how often the queues are compared with the incidents while a message is undelivered.
+const deliveryInterval = time.Second
+
+// Options are the inputs of a [Pager].
+type Options struct {
+	Node    *cluster.Node
+	Foreign func() []string // directors of other clusters
+	Sinks   Sinks
+	DataDir string // "" for none
+	Log     *slog.Logger
+}
+
+// Pager keeps the incidents of a site together with the other directors, and sends their messages. It is safe for concurrent use.
+type Pager struct {
+	o       Options
+	store   *store
+	changed chan struct{} // capacity 1
+
+	mu   sync.Mutex // guards desk
+	desk *desk
+}
+
+// New returns a pager with the stored incidents.
+func New(o Options) *Pager {
+	p := &Pager{o: o, store: newStore(o.DataDir, o.Log), changed: make(chan struct{}, 1), desk: newDesk(o.Node.Name(), o.Sinks)}
+	p.desk.restore(p.store.load(), time.Now())
+	return p
+}
+
+// Run replicates, stores and delivers the incidents until ctx ends.
+func (p *Pager) Run(ctx context.Context) {
+	var storing sync.WaitGroup
+	defer storing.Wait()
+	storing.Go(func() { p.store.run(ctx, p.record) })
+	received, stop := p.o.Node.WatchRecords(gossip.IncidentsRecord.Key())
+	defer stop()
+	for {
+		var retry <-chan time.Time
+		if p.exchange() {
+			retry = time.After(deliveryInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-received:
+		case <-p.changed:
+		case <-retry:
+		}
+	}
+}
+
+// exchange merges the records of the others, queues messages, and publishes the result. It reports whether messages are undelivered.
+func (p *Pager) exchange() (busy bool) {
+	peers, now := p.peers(), time.Now()
+	p.mu.Lock()
+	p.desk.receive(peers, now)
+	busy = p.desk.deliver(now)
+	record := p.desk.record()
+	p.mu.Unlock()
+	p.store.update(&record)
+	if err := gossip.IncidentsRecord.Publish(p.o.Node, record.Fit()); err != nil {
+		p.o.Log.Warn("failed to share the incidents with the other directors", "error", err)
+	}
+	return busy
+}
+
+func (p *Pager) peers() map[string]peer {
+	out, foreign := make(map[string]peer), p.o.Foreign()
+	for r, x := range gossip.IncidentsRecord.All(p.o.Node) {
+		if r.Node != p.o.Node.Name() && !slices.Contains(foreign, r.Node) {
+			out[r.Node] = peer{Incidents: *x, alive: r.State == cluster.Alive}
+		}
+	}
+	return out
+}
+
+func (p *Pager) record() gossip.Incidents {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.desk.record()
+}
+
+// update changes the desk, and makes Run pass the result on.
+func (p *Pager) update(change func(d *desk)) {
+	p.mu.Lock()
+	change(p.desk)
+	p.mu.Unlock()
+	wakeup.Signal(p.changed)
+}
+
+// Evaluate processes an evaluation of the site. It reports whether the next one may cause a message.
+func (p *Pager) Evaluate(s *Site) (pending bool) {
+	peers := p.peers()
+	p.update(func(d *desk) {
+		d.receive(peers, s.Time)
+		d.evaluate(s)
+		pending = d.tracker.pending
+	})
+	return pending
+}
+
+// Stall leaves the decisions to another director until the next call of [Pager.Evaluate].
+func (p *Pager) Stall() { p.update(func(d *desk) { d.stalled = true }) }
+
+// Accepted records that a sink has accepted an event.
+func (p *Pager) Accepted(sink string, e *notify.Event) {
+	if sent, ok := e.Mark.(incident); ok {
+		p.update(func(d *desk) { d.courier.accepted(sink, sent, time.Now()) })
+	}
+}
+
+// Doubtful returns when the incident of an event began, if its director may have been cut off from one that served; otherwise zero.
+func Doubtful(e *notify.Event) time.Time {
+	if sent, ok := e.Mark.(incident); ok && sent.Tentative {
+		return sent.Opened
+	}
+	return time.Time{}
+}
+
+// Retract forgets the incident of an event for which [Doubtful] has turned out to be right. It reports false if a sink has received that
+// incident meanwhile, and so needs its end.
+func (p *Pager) Retract(e *notify.Event) (retracted bool) {
+	p.update(func(d *desk) {
+		in := d.ledger.incidents[e.Key]
+		same := in != nil && in.Opened.Equal(Doubtful(e))
+		retracted = !same || in.Tentative || e.State != notify.Resolved
+		if same && in.Tentative {
+			delete(d.ledger.incidents, e.Key)
+		}
+	})
+	return retracted
+}
+
+// DeleteServer ends the incidents about a member of a pool that is gone. It returns its services and pools, and whether there are any
+// such incidents.
+func (p *Pager) DeleteServer(name string, dryRun bool) (pools []string, found bool) {
+	p.update(func(d *desk) {
+		for _, w := range d.ledger.deleteServer(name, dryRun, time.Now()) {
+			found = true
+			if w.Server != "" {
+				pools = union(pools, []string{cmp.Or(w.Service, w.Pool)})
+			}
+		}
+	})
+	return pools, found
+}
+
+// Open returns the open incidents, outages first.
+func (p *Pager) Open() (out []api.Incident) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, in := range p.desk.ledger.open() {
+		out = append(out, api.Incident{Key: in.Key, Severity: in.Severity, Since: in.Opened, Title: in.Title, Awaits: awaitedBy(in),
+			Delivered: union(in.Delivered, in.Audience)})
+	}
+	return out
+}

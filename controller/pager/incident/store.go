@@ -1,0 +1,148 @@
+package incident
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+const (
+	fileName = "incidents.json"
+	maxFile  = 64 << 20 // bytes
+)
+
+// savedIncident is an element of the file. Release 0.9 reads it too, and ends the incidents with a Peak whose problems it does not find.
+type savedIncident struct {
+	incident
+	Peak problem.Severity `json:"peak,omitempty"` // the severity while it is open
+	Sent bool             `json:"sent,omitempty"`
+	// Planned is only set in an element without a key.
+	Planned map[string]time.Time `json:"planned,omitempty"`
+}
+
+// store keeps the incidents in a file, so that the next process ends them instead of reporting them again.
+type store struct {
+	path    string // "" without a data directory
+	log     *slog.Logger
+	changed chan struct{} // capacity 1
+	last    gossip.Incidents
+}
+
+func newStore(dataDir string, log *slog.Logger) *store {
+	s := &store{log: log, changed: make(chan struct{}, 1)}
+	if dataDir != "" {
+		s.path = filepath.Join(dataDir, fileName)
+	}
+	return s
+}
+
+// load returns the content of the file.
+func (s *store) load() gossip.Incidents {
+	text, err := plaintext.ReadFile(s.path, maxFile)
+	if err != nil {
+		text = []byte("[]")
+	}
+	r, invalid := decodeFile(text)
+	err = errors.Join(err, invalid)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("failed to read the open incidents; resolve those that have ended by hand", "error", err)
+	}
+	return r
+}
+
+// update makes run write the file if a record differs from the last one. Only one goroutine may call it.
+func (s *store) update(r *gossip.Incidents) {
+	if !reflect.DeepEqual(r.List, s.last.List) || !maps.Equal(r.Planned, s.last.Planned) {
+		s.last = *r
+		wakeup.Signal(s.changed)
+	}
+}
+
+// run writes the file until ctx ends, and then once more.
+func (s *store) run(ctx context.Context, record func() gossip.Incidents) {
+	if s.path == "" {
+		return
+	}
+	atomicfile.Mirror(ctx, s.path, s.changed, func() []byte { return encodeFile(record()) }, func(err error) {
+		s.log.Warn("failed to save the open incidents; the next process may repeat their messages", "error", err)
+	})
+}
+
+func encodeFile(r gossip.Incidents) []byte {
+	list := []savedIncident{}
+	for _, in := range r.List {
+		x := savedIncident{incident: in}
+		if in.IsOpen() {
+			x.Peak, x.Sent = in.Severity, true
+		}
+		if !in.Tentative {
+			list = append(list, x)
+		}
+	}
+	if len(r.Planned) > 0 {
+		list = append(list, savedIncident{Planned: r.Planned})
+	}
+	text, _ := json.Marshal(list) // it has no value that can fail
+	return text
+}
+
+func decodeFile(text []byte) (r gossip.Incidents, err error) {
+	var list []savedIncident
+	if err := json.Unmarshal(text, &list); err != nil {
+		return r, err
+	}
+	for _, x := range list {
+		if x.Key == "" {
+			r.Planned = x.Planned
+			continue
+		}
+		if x.Revision == 0 {
+			x.Severity, x.Revision = x.Peak, x.Opened.UnixMilli()
+			x.Problems = upgradeWatches(x.Problems)
+		}
+		r.List = append(r.List, x.incident)
+	}
+	return r, nil
+}
+
+// upgradeWatches completes the problems that release 0.9 has stored from their IDs, and gives critical ones the ID of their outage.
+func upgradeWatches(list []watch) (out []watch) {
+	for _, w := range list {
+		kind := problem.Kind{Code: w.Code, Severity: w.Severity}
+		f := finding{Problem: kind.New(problem.Details{})}
+		if fields := strings.Split(strings.Trim(w.ID, "{}"), " "); len(fields) == 7 { // see [problem.Key]; names may contain spaces
+			f.VIP, f.Service, f.Pool, f.Subject = fields[1], fields[3], fields[4], fields[6]
+			f.AllClients = f.Is(problem.PoolDown)
+			w.VIP, w.Service, w.Pool, w.Symptoms = f.VIP, f.Service, f.Pool, symptomsOf(&f, nil)
+			if w.Severity == problem.Critical {
+				w.ID, w.Subject = lossOf(&f.Problem).key(), ""
+			}
+		}
+		if !slices.ContainsFunc(out, func(x watch) bool { return x.ID == w.ID }) {
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// restore adds the content of the file.
+func (d *desk) restore(r gossip.Incidents, now time.Time) {
+	for _, in := range r.List {
+		d.ledger.merge(in, now)
+	}
+	d.tracker.learnOnsets(r.Planned)
+}

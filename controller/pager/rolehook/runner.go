@@ -1,0 +1,140 @@
+// Package rolehook runs the programs that act on the role of a director.
+//
+// A role is a state, not a message, so there is no queue: whenever a hook is idle and the role differs from the one that it last received,
+// it runs with the current role.
+package rolehook
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+// Options are the dependencies of a [Runner].
+type Options struct {
+	Groups []string
+	// Await is [director.Director.AwaitRole].
+	Await func(ctx context.Context, group string, accept func(director.RoleState) bool) (director.RoleState, bool)
+	// Stopping reports whether a graceful shutdown has begun.
+	Stopping func() bool
+	// KeepsVIPs reports whether the VIPs stay on this host after a shutdown, so that the role does not end.
+	KeepsVIPs func() bool
+	// Environment has the variables that describe the director.
+	Environment []string
+	// Report is called when a hook fails, and when it succeeds again.
+	Report func(level slog.Level, group, text string)
+}
+
+// Status is the state of a hook for one group.
+type Status struct {
+	Name     string    `json:"name"`
+	Group    string    `json:"group"`
+	Role     string    `json:"role,omitempty"` // of the last run: active, standby, fault or stop
+	Running  bool      `json:"running"`
+	Finished time.Time `json:"finished,omitzero"`
+	Error    string    `json:"error,omitempty"` // of the last run that has ended
+	Failures uint64    `json:"failures"`
+}
+
+// Runner runs role hooks. Its methods may be called from any goroutine.
+type Runner struct {
+	o        Options
+	replaced chan struct{} // capacity 1
+
+	mu      sync.Mutex // guards what follows
+	hooks   []sink.Hook
+	workers map[workerID]*worker // including retired ones whose program may still run
+}
+
+type workerID struct{ hook, group string }
+
+// New returns a runner without hooks.
+func New(o Options) *Runner {
+	return &Runner{o: o, replaced: make(chan struct{}, 1), workers: make(map[workerID]*worker)}
+}
+
+// Set replaces the hooks. A new or changed hook runs with the current role, once the program of its predecessor has ended.
+func (r *Runner) Set(hooks []sink.Hook) {
+	r.mu.Lock()
+	r.hooks = hooks
+	r.mu.Unlock()
+	wakeup.Signal(r.replaced)
+}
+
+// Run runs the hooks until ctx ends, which must be after the director has released its groups. Hooks that have not received that yet then
+// run a last time; see [stopTimeout].
+func (r *Runner) Run(ctx context.Context) {
+	var all sync.WaitGroup
+	for {
+		select {
+		case <-r.replaced:
+			r.startWorkers(ctx, &all)
+		case <-ctx.Done():
+			all.Wait()
+			return
+		}
+	}
+}
+
+// startWorkers makes the workers match the hooks.
+func (r *Runner) startWorkers(ctx context.Context, all *sync.WaitGroup) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	wanted := make(map[workerID]*sink.Hook)
+	for i := range r.hooks {
+		for _, g := range r.o.Groups {
+			if h := &r.hooks[i]; len(h.Groups) == 0 || slices.Contains(h.Groups, g) {
+				wanted[workerID{h.Name, g}] = h
+			}
+		}
+	}
+	for id, w := range r.workers {
+		if !reflect.DeepEqual(wanted[id], w.hook) {
+			w.retire(errRetired)
+		}
+		select {
+		case <-w.done:
+			delete(r.workers, id)
+		default:
+		}
+	}
+	for id, h := range wanted {
+		old := r.workers[id]
+		if old != nil && !old.retired() {
+			continue
+		}
+		w := newWorker(ctx, &r.o, h, id.group)
+		r.workers[id] = w
+		all.Go(func() {
+			if old != nil {
+				<-old.done
+			}
+			w.run(ctx)
+		})
+	}
+}
+
+// Status returns the state of the hooks, sorted by name and group.
+func (r *Runner) Status() []Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var out []Status
+	for _, w := range r.workers {
+		if !w.retired() {
+			out = append(out, w.snapshot())
+		}
+	}
+	slices.SortFunc(out, func(a, b Status) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Group, b.Group))
+	})
+	return out
+}

@@ -1,0 +1,111 @@
+// Package apiserver implements the API of a director: the /v1 routes at its socket and its TLS listener.
+package apiserver
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/doctor/examiner"
+	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/cluster/gossip/keyshare"
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/observe/clientwatch"
+	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/controller/server/hostfiles"
+	"github.com/drover-lb/drover/controller/server/rollout"
+	"github.com/drover-lb/drover/controller/server/siteview"
+	"github.com/drover-lb/drover/controller/server/timeouts"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// Options are the parts of a director that its API uses. Their owner runs them.
+type Options struct {
+	Config        string                                        // path of the director's file
+	Apply         func(context.Context, []ipvs.Command) []error // to the kernel
+	View          *siteview.Reader
+	Files         *hostfiles.Sharer
+	Timeouts      *timeouts.Keeper
+	Tickets       *keyshare.Director
+	Rollout       *rollout.Rollout
+	Health        *health.Engine
+	Notifications *events.Notifications
+	Clients       *clientwatch.Monitor // nil for none
+}
+
+// Server implements the API of a director. The web page calls its exported methods directly.
+type Server struct {
+	Options
+	director  *director.Director
+	events    *events.Log
+	submitted chan struct{} // has a token for each drain on its way to the active director
+	pageLogin atomic.Pointer[func(who string) (string, error)]
+}
+
+// New returns the API of a director, and registers the requests of other directors. Call it before d runs.
+func New(d *director.Director, ev *events.Log, o Options) *Server {
+	s := &Server{Options: o, director: d, events: ev, submitted: make(chan struct{}, maxSubmitted)}
+	isDirector := func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) }
+	examiner.Serve(d.Node, isDirector)
+	gossip.Call[siteview.TableRequest, []byte](gossip.KindTable).Serve(d.Node, onlyFor(isDirector, s.serveTable))
+	gossip.ClientsCall.Serve(d.Node, onlyFor(isDirector, s.serveClients))
+	eventsCall.Serve(d.Node, onlyFor(isDirector, s.serveEvents))
+	return s
+}
+
+// onlyFor returns a handler that rejects the requests of other nodes than directors.
+func onlyFor[Q, A any](isDirector func(string) bool,
+	serve func(context.Context, Q) (A, error)) func(context.Context, string, Q) (A, error) {
+	return func(ctx context.Context, from string, q Q) (none A, err error) {
+		if !isDirector(from) {
+			return none, fmt.Errorf("%s is not a director of this cluster", from)
+		}
+		return serve(ctx, q)
+	}
+}
+
+// Balancer has both the changes and the state of a director.
+type Balancer struct {
+	*Server
+	*siteview.Reader
+}
+
+var _ routes.ServiceStreamer = Balancer{} // which limits the memory for a large list
+
+// Balancer returns the director as a [routes.Balancer].
+func (s *Server) Balancer() Balancer { return Balancer{s, s.View} }
+
+// Handler returns the handler for requests on the socket. metrics has the metrics of the whole process.
+func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
+	return s.table().ForSocket(routes.Socket{Scrape: s.View.Scrape(metrics), Alive: s.View.Alive, Ready: s.View.Ready,
+		Monitor: s.Files.Monitor})
+}
+
+// UserHandler returns the handler for the authenticated users of the TLS listener.
+func (s *Server) UserHandler() http.Handler { return s.table().ForUsers() }
+
+// Events returns the stored events, oldest first.
+func (s *Server) Events() []api.Event { return s.events.All() }
+
+// AddEvent stores and logs an event.
+func (s *Server) AddEvent(level slog.Level, kind, text string) { s.events.Add(level, kind, "%s", text) }
+
+// SetLoginLink sets the function that creates a link to the web page. The link starts a session for a user of the socket.
+func (s *Server) SetLoginLink(f func(who string) (string, error)) { s.pageLogin.Store(&f) }
+
+func (s *Server) loginLink(who string) (string, error) {
+	f := s.pageLogin.Load()
+	if f == nil {
+		return "", admin.Refuse(http.StatusServiceUnavailable, "the director is still starting")
+	}
+	return (*f)(who)
+}

@@ -1,0 +1,299 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/arp"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/nexthop"
+	"github.com/drover-lb/drover/controller/observe/clientwatch"
+	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/controller/pager/incident"
+	"github.com/drover-lb/drover/controller/portmark"
+	"github.com/drover-lb/drover/controller/server/apiserver"
+	"github.com/drover-lb/drover/controller/server/configcheck"
+	"github.com/drover-lb/drover/controller/server/hostfiles"
+	"github.com/drover-lb/drover/controller/server/page"
+	"github.com/drover-lb/drover/controller/server/rollout"
+	"github.com/drover-lb/drover/controller/server/siteview"
+	"github.com/drover-lb/drover/controller/server/timeouts"
+	"github.com/drover-lb/drover/controller/shortcut"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/daemon"
+	"github.com/drover-lb/drover/internal/daemon/process"
+	"github.com/drover-lb/drover/internal/host/sysctl"
+	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// Options are the command line options of a director.
+type Options struct {
+	*daemon.Process
+	StateDir string
+	DataDir  string
+	loader   spec.Loader
+}
+
+// Run runs a director until ctx ends, in the network namespace of the process. If the file is invalid at the start,
+// it returns an [*process.ConfigError] and does not change the kernel.
+func Run(ctx context.Context, opts Options) error {
+	log := opts.Log
+	read := process.SignatureOf(opts.Config)
+	file, err := configcheck.LoadWith(&opts.loader, opts.Config)
+	if err != nil {
+		return err
+	}
+	configcheck.Warn(log, file)
+	unlock, err := process.Lock(opts.StateDir, "director")
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if file.Cluster != nil {
+		process.LockProgram(log)
+	} else { // its VIPs outlive a freeze, so a failure is not worth a warning
+		process.LockProgram(slog.New(slog.DiscardHandler))
+	}
+
+	k, err := openKernel(ctx, file, log)
+	if err != nil {
+		return err
+	}
+	defer k.Close()
+	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log)}
+	k = d.addShortcut(k, file)
+	d.events.Restore(opts.DataDir)
+	d.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	d.announcer, err = arp.NewAnnouncer(arp.Options{Log: log, Remind: arp.RouterRecovery,
+		Confirm: func(vips ...netip.Addr) { d.repeat(vips...) }})
+	if err != nil {
+		return err
+	}
+	if d.notifications, err = events.NewNotifications(file, d.events, notify.Options{Log: log.With("component", "notify"), Registry: d.registry, Version: process.Version()}); err != nil {
+		return err
+	}
+	// After a failure, the kernel keeps its state for the next start.
+	release := func(f func()) {
+		if ctx.Err() != nil {
+			f()
+		}
+	}
+	d.filters.ports = portmark.New()
+	defer release(func() { d.filters.leave(log) })
+	prober, closeProber := newProber(file.Director.CheckMark, &d.filters.nat, log)
+	stopProber := func() { release(closeProber) }
+	defer stopProber()
+	guarded := guardedProber{prober, func() *spec.File { return d.director.Specification.Own() }}
+	d.health = health.New(health.Options{Prober: guarded, Direct: func() bool { return prober.NAT.Open() != nil },
+		Marks: file.Director.CheckMark, Log: log.With("component", "health"),
+		Event: d.events.Health, Viewed: d.viewed, Poller: newPoller(prober, log), Routed: nexthop.Routed})
+	co, err := d.controllerOptions(k)
+	if err != nil {
+		return err
+	}
+	o := director.Options{File: file, Controller: co, InUse: configcheck.AddressesInUse}
+	fencing := "none: a standalone director needs no lease"
+	if file.Cluster != nil {
+		if err := process.RaisePriority(); err != nil {
+			log.Warn("failed to raise the priority of this process: on a busy CPU it may lose its lease", "error", err)
+		}
+		guard, how := openFence(file, log)
+		if fencing = how; guard != nil {
+			defer release(func() { guard.Close() })
+			o.Fence, d.filters.fence = guard, guard
+			if d.shortcut != nil {
+				o.Fence = shortcut.Fence{Fence: guard, Shortcut: d.shortcut}
+			}
+		}
+	}
+	if err := d.join(o, k, fencing); err != nil {
+		return err
+	}
+	if o.Fence == nil {
+		removeStaleFence(log)
+	}
+	d.registry.MustRegister(d.server.View.Collectors()...)
+	return d.run(ctx, file, read, stopProber)
+}
+
+// wiring connects the parts of a director.
+type wiring struct {
+	Options
+	registry      *prometheus.Registry
+	announcer     *arp.Announcer
+	repeat        func(...netip.Addr) // set before the announcer runs
+	events        *events.Log
+	notifications *events.Notifications
+	health        *health.Engine
+	filters       filters
+	shortcut      *shortcut.Shortcut // nil without IPVS
+	server        *apiserver.Server
+	watcher       *siteview.Watcher
+	pager         *incident.Pager
+	director      *director.Director
+	clients       *clientwatch.Monitor
+}
+
+// viewed is called when the health checks may have new results.
+func (d *wiring) viewed() {
+	if d.director != nil { // set before the checks run
+		d.director.Viewed()
+	}
+}
+
+// controllerOptions returns the controller options that do not depend on the cluster.
+func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, error) {
+	keeper, err := sysctl.New(sysctl.Options{State: filepath.Join(d.StateDir, "sysctl.json"), Holder: "director"})
+	o := controller.Options{
+		Kernel:    k,
+		Announcer: &announcer{Announcer: d.announcer, log: d.Log, epochs: make(map[arp.Claim]uint64)},
+		Sysctls:   keeper,
+		StateDir:  d.StateDir,
+		Log:       d.Log,
+		Registry:  d.registry,
+		Version:   process.Version(),
+		Turn:      d.Notifier.Alive,
+		Heartbeat: d.Notifier.Heartbeat(),
+		Summary:   d.Notifier.Status,
+		Marker:    d.filters.ports,
+		NextHop:   nexthop.Set,
+		Health:    d.health,
+		Drained:   d.events.Drained,
+		Verified:  func(listing []ipvs.ServiceEntry) { d.watcher.OfferListing(listing) },
+	}
+	if withIPVS, ok := k.(shortcut.Kernel); ok {
+		o.ServicesByKey, o.Shortcut = withIPVS.ServicesByKey, d.shortcut
+	}
+	return o, err
+}
+
+// join creates the director and adds it to its cluster. guard describes how the lease is enforced.
+func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
+	o.Path, o.DataDir, o.Health, o.Announce = d.Config, d.DataDir, d.health, d.announcer.AnnounceNow
+	o.Waiting, o.Event, o.Log, o.Registry = d.Notifier.Waiting, d.events.Director, d.Log, d.registry
+	// The director calls these functions only once it runs.
+	o.DryRun = func(ctx context.Context, next *spec.Spec) (json.RawMessage, error) { return d.server.DryRun(ctx, next) }
+	o.EditDrain = func(ctx context.Context, order json.RawMessage, ch *admin.Change) (func(*admin.Changed), error) {
+		return d.server.EditDrain(ctx, order, ch)
+	}
+	o.Replaced = func(s *spec.Spec) {
+		d.server.View.SetSpec(s)
+		allowSourceGarbage(s)
+		d.clients.SetSpec(s)
+	}
+	var err error
+	if d.director, err = director.New(o); err != nil {
+		return err
+	}
+	d.repeat = d.director.GuardRepetitions(d.announcer.Repeat)
+	d.clients = d.newClientMonitor(k)
+	d.notifications.SetDirector(d.director)
+	d.pager = d.notifications.NewPager(d.Log)
+	d.addAPI(&o, k, guard)
+	return d.director.Node.Listen()
+}
+
+// addAPI creates the API of the director, and the parts that it uses.
+func (d *wiring) addAPI(o *director.Options, k hostKernel, guard string) {
+	dir := d.director
+	files, keys := hostfiles.New(dir, d.health.ProbeLoad, d.events, d.Log), newTickets(dir, d.events, d.Log)
+	view := siteview.New(siteview.Options{Director: dir, Table: k.Services, CheckMark: o.File.Director.CheckMark, Health: d.health,
+		Notifications: d.notifications, Clients: d.clients, Files: files, Tickets: keys, Fencing: guard, Pager: d.pager,
+		Unfenced: o.Fence == nil && !dir.Settings.Standalone, Faults: func() []problem.Problem { return problem.Logged(d.Log) }})
+	changes := rollout.New(rollout.Options{Node: dir.Node, Specification: dir.Specification, Verdict: view.Verdict, Services: view.Services,
+		Expand: dir.Members.With, Absent: dir.AbsentServers,
+		Event: func(level slog.Level, text string) { d.events.Add(level, "spec", "%s", text) }})
+	d.watcher = siteview.NewWatcher(view, d.events, d.Log)
+	d.server = apiserver.New(dir, d.events, apiserver.Options{Config: d.Config, Apply: k.Apply, View: view, Files: files, Tickets: keys,
+		Timeouts: timeouts.New(k, dir.Specification, dir.Node, d.events, d.Log), Rollout: changes, Health: d.health,
+		Notifications: d.notifications, Clients: d.clients})
+}
+
+// run runs all parts of the director until ctx ends.
+func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signature, stopProber func()) error {
+	// The parts that the controller needs during its shutdown stop after it.
+	group, groupCtx := errgroup.WithContext(ctx)
+	rest, stopRest := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopRest()
+	var helpers errgroup.Group
+	hooks := d.newRoleHooks(ctx)
+	hooks.Set(file.RoleHooks)
+	d.notifications.SetHooks(hooks)
+	helpers.Go(func() error { hooks.Run(rest); return nil })
+	helpers.Go(func() error { d.events.Save(rest); return nil })
+	answers := d.server.Handler(d.registry)
+	if path := file.Director.Socket; path != "" {
+		answer := process.ServeSocket(rest, path, d.Log, answers)
+		helpers.Go(func() error { answer(); return nil })
+	}
+	site := page.New(d.server, answers, d.Log)
+	d.server.SetLoginLink(site.LoginLink)
+	helpers.Go(func() error { site.Run(rest, file.HTTP); return nil })
+	helpers.Go(func() error {
+		err := d.announcer.Run(rest)
+		if err != nil {
+			problem.DaemonFault.Log(d.Log, "the announcer has failed, VIPs are no longer announced", err)
+		}
+		return err
+	})
+	helpers.Go(func() error {
+		defer stopProber() // before the fence, which may have created the shared queueing discipline
+		return d.health.Run(rest)
+	})
+	helpers.Go(func() error { return d.notifications.Run(rest) })
+	helpers.Go(func() error { d.server.Timeouts.Run(rest); return nil })
+	helpers.Go(func() error { d.filters.keepRunning(rest, d.director.Node, d.Log); return nil })
+	helpers.Go(func() error { d.runShortcut(rest); return nil })
+	helpers.Go(func() error { d.pager.Run(rest); return nil })
+	helpers.Go(func() error { d.watcher.Run(groupCtx); return nil })
+	helpers.Go(func() error { d.server.Rollout.Run(groupCtx); return nil })
+	if file.Cluster == nil { // no election delays its first clients
+		d.clients.Watch()
+	}
+	helpers.Go(func() error { d.clients.Run(groupCtx); return nil })
+
+	r := &reloader{path: d.Config, log: d.Log, director: d.director, events: d.events, notifications: d.notifications, page: site,
+		loader: &d.loader, hooks: hooks, socket: file.Director.Socket, noIPVS: file.NoIPVS}
+	if file.Cluster == nil {
+		helpers.Go(func() error { d.reportUsedVIPs(groupCtx, file); return nil })
+	}
+	if file.NoIPVS != nil {
+		group.Go(func() error { return d.awaitIPVS(groupCtx) })
+	}
+	group.Go(func() error {
+		return d.director.Run(groupCtx, d.server.Tickets.Run, d.director.FollowTrackers, d.server.Files.Run)
+	})
+	group.Go(func() error {
+		d.Follow(groupCtx, d.director.Ready(), func(why string) { r.reload(groupCtx, why) }, read)
+		return nil
+	})
+
+	<-groupCtx.Done()
+	d.Notifier.Stopping()
+	err := group.Wait()
+	d.Notifier.ExtendOnce() // the controller has notified the watchdog, and the last role hooks may take longer than that allows
+	stopRest()
+	return errors.Join(err, helpers.Wait())
+}
+
+// reportUsedVIPs adds an event for each VIP that another host uses when a standalone director starts. The director serves it anyway: the other host may be
+// a real server that responds to ARP requests by mistake.
+func (d *wiring) reportUsedVIPs(ctx context.Context, f *spec.File) {
+	for a, who := range configcheck.AddressesInUse(ctx, configcheck.Claims(f)) {
+		d.events.Add(slog.LevelError, sink.Conflict, "%s is a VIP of this director, and is %s", a, who)
+	}
+}

@@ -1,0 +1,64 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/fence"
+	"github.com/drover-lb/drover/controller/health/dnat"
+	"github.com/drover-lb/drover/controller/portmark"
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+// filterInterval is how often the director reads the programs of its interfaces. The kernel does not report changes of tcx programs.
+const filterInterval = time.Second
+
+// filters are the BPF filters of a director.
+type filters struct {
+	fence *fence.Fence // nil for none
+	ports *portmark.Marker
+	nat   atomic.Pointer[dnat.NAT] // nil before the first check of a VIP
+}
+
+// keepRunning keeps the filters before the programs of other applications, until ctx ends. The controller reports the errors of the fence
+// and of port lists; this reports the others.
+func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog.Logger) {
+	tick := time.NewTicker(filterInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		var problems []problem.Problem
+		add := func(kind *problem.Kind, effect string, err error) {
+			if err != nil {
+				problems = append(problems, kind.New(problem.Details{Text: node.Name() + " " + effect, Cause: err.Error()}))
+			}
+		}
+		if f.fence != nil {
+			_ = f.fence.Repair()
+			add(problem.ResetFilter, "may reset connections during a handover", f.fence.HushError())
+		}
+		f.ports.Repair()
+		if nat := f.nat.Load(); nat != nil {
+			add(problem.CheckFilter, "may miss the replies to its health checks", nat.Repair())
+		}
+		if err := gossip.Report(node, "filters", problems...); err != nil {
+			log.Warn("failed to report filters that do not run", "error", err)
+		}
+	}
+}
+
+// leave prepares the filters that on_stop has kept for the next process.
+func (f *filters) leave(log *slog.Logger) {
+	if err := f.ports.Leave(); err != nil {
+		log.Warn("until the next start, services with several ports get no new connections, and all ports are open at the VIPs of sources",
+			"error", err)
+	}
+}

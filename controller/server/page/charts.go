@@ -1,0 +1,85 @@
+package page
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/web"
+	"github.com/drover-lb/drover/api/web/trends"
+	"github.com/drover-lb/drover/controller/server/apiserver"
+	"github.com/drover-lb/drover/controller/server/siteview"
+	"github.com/drover-lb/drover/internal/conf/sink"
+)
+
+// markedKinds are the events shown in the charts: failovers, drains and changes by operators.
+var markedKinds = []string{sink.Role, sink.Drain, sink.Spec, sink.Handover, sink.Maintenance}
+
+// charts describes the charts of a director's page. Every director records them for the whole cluster, so that they do not end with
+// a failover.
+func charts(d *apiserver.Server) *web.Charts {
+	return &web.Charts{
+		Columns: []trends.Column{
+			{Name: "New connections", Unit: "/s", Kind: trends.Counter},
+			{Name: "Connections", Kind: trends.Gauge},
+			{Name: "Servers out of service", Kind: trends.Peak},
+			{Name: "Slowest health check", Unit: "s", Kind: trends.Peak},
+		},
+		Rows: func(ctx context.Context) (map[string]trends.Row, error) {
+			var rows map[string]trends.Row
+			err := d.View.ObserveServices(ctx, newChartRows(func(all map[string]trends.Row) { rows = all }))
+			return rows, err
+		},
+		Marks: func(r *trends.Recorder) {
+			for _, x := range d.Events() {
+				if slices.Contains(markedKinds, x.Kind) {
+					r.Mark(x.Seq, trends.Mark{When: x.When, Kind: x.Kind, Text: x.Text})
+				}
+			}
+		},
+	}
+}
+
+// chartRows collects the values of each service, and the totals under "". A real server that is out of several services counts once.
+type chartRows struct {
+	rows                 map[string]trends.Row
+	out                  map[string]bool // names of real servers
+	connections, slowest float64
+	done                 func(map[string]trends.Row)
+}
+
+// newChartRows returns an observer that calls done with the rows of all services.
+func newChartRows(done func(map[string]trends.Row)) siteview.ServiceObserver {
+	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), done: done}
+}
+
+// Add implements [siteview.ServiceObserver].
+func (c *chartRows) Add(s *api.Service) {
+	unserved, took := 0.0, 0.0
+	for i := range s.Servers {
+		r := &s.Servers[i]
+		if api.ConditionOf(r).Faulty() {
+			unserved++
+			c.out[r.Name] = true
+		}
+		if r.LastCheck != nil {
+			took = max(took, r.LastCheck.Took)
+		}
+	}
+	current := float64(s.Counts.Active + s.Counts.Inactive)
+	c.rows[s.Service] = trends.Row{Values: []float64{float64(s.Traffic.Connections), current, unserved, took}}
+	c.connections += current
+	c.slowest = max(c.slowest, took)
+}
+
+// End implements [siteview.ServiceObserver].
+func (c *chartRows) End(counted []string) {
+	c.rows[""] = trends.Row{Values: []float64{0, c.connections, float64(len(c.out)), c.slowest}}
+	basis := strings.Join(counted, ",")
+	for name, row := range c.rows {
+		row.Basis = basis
+		c.rows[name] = row
+	}
+	c.done(c.rows)
+}

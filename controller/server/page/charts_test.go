@@ -1,0 +1,30 @@
+package page
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/web/trends"
+	"github.com/drover-lb/drover/controller/health"
+)
+
+func TestChartRows(t *testing.T) {
+	drained := &api.Drain{State: api.Drained}
+	var rows map[string]trends.Row
+	observer := newChartRows(func(all map[string]trends.Row) { rows = all })
+	for _, s := range []api.Service{
+		{Service: "TCP 192.0.2.10:80", Counts: api.Counts{Active: 3, Inactive: 4}, Traffic: api.Traffic{Connections: 100}, Servers: []api.Server{
+			{Name: "web1", State: api.In, LastCheck: &health.LastCheck{Took: 0.002}}, {Name: "web2", State: api.Out}, {Name: "web3", State: api.Out, Drain: drained}}},
+		{Service: "TCP 192.0.2.10:443", Counts: api.Counts{Active: 1}, Traffic: api.Traffic{Connections: 50}, Servers: []api.Server{
+			{Name: "web1", State: api.In, LastCheck: &health.LastCheck{Took: 0.5}}, {Name: "web2", State: api.Out}}},
+	} {
+		observer.Add(&s)
+	}
+	observer.End([]string{"d1", "d2"})
+	for name, want := range map[string][]float64{"": {0, 8, 1, 0.5}, "TCP 192.0.2.10:80": {100, 7, 1, 0.002}, "TCP 192.0.2.10:443": {50, 1, 1, 0.5}} {
+		if got := rows[name]; !slices.Equal(got.Values, want) || got.Basis != "d1,d2" {
+			t.Errorf("%q: %v, want %v", name, got, want)
+		}
+	}
+}

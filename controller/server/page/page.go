@@ -1,0 +1,59 @@
+// Package page is the web page of a director: what it shows, its charts, and the changes that users make there.
+package page
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/web"
+	"github.com/drover-lb/drover/controller/server/apiserver"
+	"github.com/drover-lb/drover/controller/server/siteview"
+	"github.com/drover-lb/drover/internal/conf/httpconf"
+	"github.com/drover-lb/drover/internal/daemon/process"
+)
+
+const shownEvents = 200
+
+// New returns the web page of a director. metrics serves /metrics.
+func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
+	changes := changer{director: d.Balancer(), log: log}
+	site := web.New(web.Options{
+		Change: changes.change, API: d.UserHandler(), Monitor: d.Files.Monitor,
+		Kind: "director", Version: process.Version(), Default: httpconf.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
+		Parts: []web.Part{
+			part("status", d.View.Status, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
+			// Without the drains of all directors: collecting them takes seconds while a director fails.
+			part("cluster", d.View.LocalCluster, "checks"),
+			part("services", d.View.Services),
+			part("verdict", d.View.Verdict),
+			part("routing", func(ctx context.Context) (*api.Routing, error) { return d.View.Routing(ctx), nil }),
+			urgent(part("events", func(context.Context) ([]api.Event, error) {
+				l := d.Events()
+				return l[max(0, len(l)-shownEvents):], nil
+			})),
+			part("history", d.History),
+		},
+		Charts: charts(d),
+	})
+	d.View.ShareSurveys(func() siteview.ServiceObserver { return newChartRows(site.Record) })
+	return site
+}
+
+// part returns a part of the page: the result of get as JSON, without some keys.
+func part[T any](name string, get func(context.Context) (T, error), without ...string) web.Part {
+	p := web.Part{Name: name, Get: func(ctx context.Context) (any, error) {
+		v, err := get(ctx)
+		return process.AdjustTimes(v), err
+	}}
+	if len(without) > 0 {
+		p.Cut = web.Without(without...)
+	}
+	return p
+}
+
+func urgent(p web.Part) web.Part {
+	p.Urgent = true
+	return p
+}

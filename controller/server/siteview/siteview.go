@@ -1,0 +1,118 @@
+// Package siteview reads the cluster, the services and the verdict of a director, and their metrics. It changes neither the specification
+// nor the roles.
+package siteview
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip/keyshare"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/observe/clientwatch"
+	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/controller/pager/incident"
+	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/controller/server/hostfiles"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// statusTimeout limits the wait for the reconcile loop.
+const statusTimeout = 10 * time.Second
+
+// Options are the inputs of a [Reader].
+type Options struct {
+	Director      *director.Director
+	Table         func(context.Context) ([]ipvs.ServiceEntry, error) // of the kernel
+	CheckMark     uint32                                             // the first firewall mark of the services that health checks use
+	Health        *health.Engine
+	Notifications *events.Notifications // nil for none
+	Pager         *incident.Pager       // nil for none, unless a [Watcher] runs
+	Clients       *clientwatch.Monitor  // nil for none
+	Files         *hostfiles.Sharer
+	Tickets       *keyshare.Director
+	Faults        func() []problem.Problem // of this process, as from [problem.Logged]; nil for none
+	Fencing       string                   // how leases are enforced
+	Unfenced      bool                     // the director has a lease that its kernel does not enforce
+}
+
+// Reader reads the state of a site. It is safe for concurrent use.
+type Reader struct {
+	o           Options
+	director    *director.Director
+	start       time.Time
+	stateTimes  stateTimes
+	rivals      rivalTimes
+	onsets      problem.Onsets
+	planned     plannedWork
+	newObserver func() ServiceObserver // nil for none; see [Reader.ShareSurveys]
+}
+
+// New returns a Reader, before the director runs.
+func New(o Options) *Reader {
+	s := &Reader{o: o, director: o.Director, start: time.Now()}
+	if o.Notifications != nil {
+		o.Notifications.SetExpectsDown(s.expectsDown)
+	}
+	return s
+}
+
+// SetSpec records a specification that is passed to the controller, with the members of its pools.
+func (s *Reader) SetSpec(full *spec.Spec) {
+	s.stateTimes.updateAt(full, time.Now())
+	s.planned.setSpec(full)
+}
+
+// Table returns the kernel's table without the services of health checks, and with the weights that this director uses when it is active.
+func (s *Reader) Table(ctx context.Context) ([]ipvs.ServiceEntry, error) {
+	list, err := s.o.Table(ctx)
+	list = slices.DeleteFunc(list, func(e ipvs.ServiceEntry) bool { return plan.Private(e.Key, s.o.CheckMark) })
+	return s.director.Controller.AsBalancing(list), err
+}
+
+// Specifications returns the specification in force, as written and with the members of pools.
+func (s *Reader) Specifications() (written, full *spec.Spec) {
+	f, _ := s.director.Specification.InForce()
+	members := s.director.Members.With(&f.Spec)
+	return &f.Spec, &members
+}
+
+// Status returns the state of this director.
+func (s *Reader) Status(ctx context.Context) (*controller.Status, error) {
+	st, err := awaitStatus(ctx, s.director.Controller.Status)
+	if err == nil && s.o.Clients != nil {
+		st.Problems = append(st.Problems, s.o.Clients.Silent()...)
+	}
+	return st, err
+}
+
+// StatusWithoutTables is like [Reader.Status], without the entries for each real server.
+func (s *Reader) StatusWithoutTables(ctx context.Context) (*controller.Status, error) {
+	return awaitStatus(ctx, s.director.Controller.StatusWithoutTables)
+}
+
+// awaitStatus calls get, which waits for the reconcile loop, with a timeout.
+func awaitStatus(ctx context.Context, get func(context.Context) (*controller.Status, error)) (*controller.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	st, err := get(ctx)
+	if err != nil {
+		return nil, admin.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: this host may be overloaded")
+	}
+	return st, nil
+}
+
+// Checks returns the state of the health checks.
+func (s *Reader) Checks(ctx context.Context) ([]health.Report, error) {
+	st, err := s.director.Controller.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return st.Checks, nil
+}

@@ -1,0 +1,46 @@
+package siteview
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip/keyshare"
+	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/controller/server/hostfiles"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// standalone returns the reader of a standalone director that does not run. Its kernel lists table.
+func standalone(t *testing.T, text string, table ...ipvs.ServiceEntry) *Reader {
+	t.Helper()
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	path := filepath.Join(dir, "director.yaml")
+	filetest.Write(t, path, text)
+	file, err := spec.Load(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checks, ev := health.New(health.Options{Log: log}), events.NewLog(log)
+	d, err := director.New(director.Options{File: file, Path: path, DataDir: dir, Health: checks, Announce: func(...netip.Addr) {},
+		Event: ev.Director, Log: log, Registry: prometheus.NewRegistry(), Offline: true,
+		Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return New(Options{Director: d, Health: checks, Files: hostfiles.New(d, checks.ProbeLoad, ev, log),
+		Tickets: keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Active: func() (uint64, bool) { return 1, true }}),
+		Table:   func(context.Context) ([]ipvs.ServiceEntry, error) { return slices.Clone(table), nil }})
+}

@@ -1,0 +1,48 @@
+package server
+
+import (
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/verdict"
+	"github.com/drover-lb/drover/distributor/balance"
+)
+
+// publishState updates the warnings, and adds events for the real servers whose state has changed.
+func (s *site) publishState() {
+	s.reporter.warnings.Store(new(s.problems()))
+	states := map[[2]string]string{}
+	for _, p := range s.reporter.pools() {
+		for i := range p.Servers {
+			x, key := &p.Servers[i], [2]string{p.Name, p.Servers[i].Name}
+			states[key] = x.State
+			if x.OtherRole && x.State == "down" {
+				states[key] = verdict.OtherRoleInPool
+			}
+			if x.Drained && x.Active == 0 {
+				states[key] = api.Drained
+			}
+			if e, ok := eventOf(x, s.states[key], states[key]); ok {
+				e.Service, e.Server, e.Text = p.Name, x.Name, p.Name+"/"+x.Name+e.Text
+				s.events.Add(e)
+			}
+		}
+	}
+	s.states = states
+}
+
+// eventOf returns the event for a change of a server's state. before is "" for a new server. The text lacks its subject.
+func eventOf(x *balance.ServerStatus, before, now string) (api.Event, bool) {
+	switch {
+	case before == now:
+	case now == "down":
+		return api.Event{Kind: "health", Level: "warn", State: "down", Text: " is down: " + x.Reason}, true
+	case now == verdict.OtherRoleInPool:
+		return api.Event{Kind: "health", Level: "info", State: "down", Text: " gets no requests: " + x.Reason}, true
+	case now == "failed":
+		return api.Event{Kind: "health", Level: "warn", State: "down", Text: " is ejected after failed requests"}, true
+	case now == "up" && (before == "down" || before == "failed" || before == verdict.OtherRoleInPool):
+		return api.Event{Kind: "health", Level: "info", State: "up", Text: " is up"}, true
+	case now == api.Drained && before != "":
+		return api.Event{Kind: "drain", Level: "info", State: api.Drained, Text: " is drained"}, true
+	}
+	return api.Event{}, false
+}

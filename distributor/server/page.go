@@ -1,0 +1,40 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/api/web"
+	"github.com/drover-lb/drover/internal/conf/httpconf"
+	"github.com/drover-lb/drover/internal/daemon/process"
+)
+
+// pageEvents is the number of events on the page.
+const pageEvents = 20
+
+// newPage returns the web page. source serves its metrics and probes.
+func (s *site) newPage(source http.Handler) *web.Site {
+	recent := newTraffic(s.proxy)
+	o := web.Options{
+		Kind: "distributor", Version: process.Version(), Default: httpconf.DefaultDistributor, Source: source, Log: s.Log.With("component", "http"),
+		Parts: []web.Part{
+			{Name: "status", Get: func(context.Context) (any, error) { return process.AdjustTimes(s.reporter.status()), nil }},
+			{Name: "verdict", Get: func(ctx context.Context) (any, error) { return s.Verdict(ctx) }},
+			{Name: "recent", Get: recent.recent},
+			{Name: "events", Get: func(context.Context) (any, error) {
+				list := s.events.All()
+				return process.AdjustTimes(list[max(len(list)-pageEvents, 0):]), nil
+			}},
+		},
+		Charts: recent.charts(),
+		API:    s.table().ForUsers(), Monitor: s.monitor,
+	}
+	if s.member == nil {
+		o.Change = func(ctx context.Context, who string, request json.RawMessage) (any, error) {
+			return routes.DrainFromPage(ctx, s, who, request)
+		}
+	}
+	return web.New(o)
+}

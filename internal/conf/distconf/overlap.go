@@ -1,0 +1,151 @@
+package distconf
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/conf"
+)
+
+// maxComparisons limits the search for unreachable routes to about one second.
+const maxComparisons = 20_000_000
+
+// overlaps adds warnings for routes that can never match, and for unused listeners and pools.
+func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawListener], pools []conf.At[rawPool]) {
+	f := rd.file
+	open := make([][]int, len(f.Routes)) // listeners where each route can match
+	used, served := f.usedPools(), make([]bool, len(f.Listeners))
+	var earlier routeIndex
+	left := maxComparisons
+	for i := range f.Routes {
+		r := &f.Routes[i]
+		place := label("routes", i, list[i].V.Name)
+		open[i] = f.matchingListeners(r)
+		for _, l := range open[i] {
+			served[l] = true
+		}
+		if len(open[i]) == 0 {
+			rd.warn(list[i].Pos, place, "can never match: %s", f.unmatchedReason(r))
+			continue
+		}
+		rd.tlsTraps(r, open[i], list[i].Pos, place)
+		if left <= 0 {
+			continue
+		}
+		candidates := earlier.candidates(r)
+		left -= len(candidates)
+		if at := slices.IndexFunc(candidates, func(j int) bool { return f.Routes[j].hides(r) && contains(open[j], open[i]) }); at >= 0 {
+			j := candidates[at]
+			rd.warn(list[i].Pos, place, "can never match: routes[%d] in line %d matches the same requests first", j, list[j].Pos.Line)
+		} else {
+			earlier.add(r, i)
+		}
+	}
+	for i, yes := range served {
+		if !yes {
+			rd.warn(listeners[i].Pos, label("listeners", i, listeners[i].V.Name, listeners[i].V.Port), "no route can match its requests or connections")
+		}
+	}
+	for i, yes := range used {
+		if !yes {
+			rd.warn(pools[i].Pos, label("pools", i, pools[i].V.Name), "no route uses it")
+		}
+	}
+}
+
+// Fits reports whether the route can match requests or connections of the listener.
+func (f *File) Fits(r *Route, listener int) bool {
+	p, decrypts := f.Listeners[listener].Protocol, f.Listeners[listener].TerminatesTLS()
+	return (len(r.Listeners) == 0 || slices.Contains(r.Listeners, listener)) && (p.Requests() || r.FitsConnections(decrypts)) &&
+		(!r.ofTLS() || decrypts || p == TLS) && (!r.WithoutTLS || p == TLS)
+}
+
+func (r *Route) ofTLS() bool { return len(r.ServerNames)+len(r.ALPN) > 0 || r.ServerNameRegexp != nil }
+
+func (f *File) matchingListeners(r *Route) (out []int) {
+	for i := range f.Listeners {
+		if f.Fits(r, i) {
+			out = append(out, i)
+		}
+	}
+	return out
+}
+
+// unmatchedReason returns why a route can match at none of its listeners.
+func (f *File) unmatchedReason(r *Route) string {
+	switch {
+	case r.WithoutTLS:
+		return "without_tls requires a listener with protocol tls, and no conditions on requests"
+	case r.ofTLS() && r.OfRequests():
+		return "it matches only HTTP requests over TLS, and none of its listeners has protocol https"
+	case r.ofTLS():
+		return "server_name and alpn require protocol https or tls, and none of its listeners has one of them"
+	}
+	return "it matches only HTTP requests, and none of its listeners has protocol http or https"
+}
+
+// hides reports whether r matches everything that other matches, as far as the conditions show.
+func (r *Route) hides(other *Route) bool {
+	return r.WithoutTLS == other.WithoutTLS &&
+		excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
+		covers(r.Clients, other.Clients, func(a, b netip.Prefix) bool { return a.Bits() <= b.Bits() && a.Contains(b.Addr()) }) &&
+		covers(r.ServerNames, other.ServerNames, Host.covers) &&
+		r.coversServerNameRegexp(other) &&
+		covers(r.ALPN, other.ALPN, equal) &&
+		covers(r.Hosts, other.Hosts, Host.covers) &&
+		covers(r.Paths, other.Paths, Path.covers) &&
+		covers(r.Methods, other.Methods, equal) &&
+		r.Certificate.covers(other.Certificate) &&
+		contained(r.Headers, other.Headers) && contained(r.Cookies, other.Cookies) && contained(r.Queries, other.Queries)
+}
+
+func (r *Route) coversServerNameRegexp(other *Route) bool {
+	return r.ServerNameRegexp == nil || other.ServerNameRegexp != nil && r.ServerNameRegexp.String() == other.ServerNameRegexp.String()
+}
+
+func equal(a, b string) bool { return a == b }
+
+func contains(all, some []int) bool {
+	return covers(all, some, func(a, b int) bool { return a == b })
+}
+
+// covers reports whether each alternative in b is covered by one in a. An empty a covers everything.
+func covers[T any](a, b []T, one func(a, b T) bool) bool {
+	if len(a) == 0 {
+		return true
+	}
+	for _, y := range b {
+		if !slices.ContainsFunc(a, func(x T) bool { return one(x, y) }) {
+			return false
+		}
+	}
+	return len(b) > 0
+}
+
+// contained reports whether b has all conditions of a. In both lists, every condition must hold.
+func contained(a, b []Field) bool {
+	for i := range a {
+		if !slices.ContainsFunc(b, func(y Field) bool {
+			return a[i].Name == y.Name && (a[i].Match == y.Match && a[i].Value == y.Value || a[i].Match == Present && y.Match != Absent)
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+func (h Host) covers(other Host) bool {
+	if h.Wildcard {
+		return strings.HasSuffix(other.Name, "."+h.Name) || other.Wildcard && other.Name == h.Name
+	}
+	return h == other
+}
+
+func (p Path) covers(other Path) bool {
+	if p.Match == Prefix && other.Match != Regexp {
+		rest, below := strings.CutPrefix(other.Value, p.Value)
+		return below && (rest == "" || rest[0] == '/')
+	}
+	return p.Match == other.Match && p.Value == other.Value
+}

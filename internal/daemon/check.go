@@ -1,0 +1,52 @@
+package daemon
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/conf/keyring"
+)
+
+// check validates a file. It prints the summary of [Command.Check] only if the daemon can start with the file on this host.
+func (d *Command) check(path string, strict bool, stdout, stderr io.Writer) error {
+	var summary bytes.Buffer
+	if err := d.Check(path, &summary, stderr); err != nil {
+		return err
+	}
+	if strict && d.Unsupported != nil {
+		for _, text := range d.Unsupported(path) {
+			_, _ = fmt.Fprintf(stderr, "%s: warning: %s\n", path, text)
+		}
+	}
+	var obstacles []string
+	if d.Obstacles != nil {
+		obstacles = d.Obstacles(path, strict)
+	}
+	if len(obstacles) == 0 {
+		_, err := summary.WriteTo(stdout)
+		return err
+	}
+	text := fmt.Sprintf("%s: %s cannot start with this file on this host: %s", path, d.Name, strings.Join(obstacles, "; "))
+	if strict {
+		_, _ = fmt.Fprintln(stderr, text)
+		return cli.Exit("", ExitUsage)
+	}
+	_, err := fmt.Fprintln(stdout, text)
+	return err
+}
+
+// ClusterObstacles returns why a daemon cannot start as a member of a cluster on this host. o may be nil.
+func ClusterObstacles(o *clusterconf.Options) []string {
+	if o == nil || o.Standalone {
+		return nil
+	}
+	if _, err := keyring.ReadFile(o.KeyFile); err != nil {
+		return []string{"cluster: key_file: " + err.Error()}
+	}
+	return nil
+}

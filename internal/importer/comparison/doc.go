@@ -1,4 +1,0 @@
-// Package comparison has the tests that run generated configurations through nginx or HAProxy, and through their translation.
-//
-//	go test ./internal/importer/comparison -args -configurations 1000 -seed 1
-package comparison

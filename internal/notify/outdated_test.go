@@ -1,0 +1,95 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
+)
+
+// The sink is reachable again after a minute, and the director learns a little later whether another one has served.
+func TestRetryDropsOutdatedEvents(t *testing.T) {
+	for _, tc := range []struct {
+		served bool
+		want   string
+	}{
+		{true, "role end"},
+		{false, "role verdict open end"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			repaired := time.Now().Add(time.Minute)
+			var reached atomic.Int64
+			f := &fake{answer: func(context.Context, []*Event) error {
+				if time.Now().Before(repaired) {
+					return errors.New("no route")
+				}
+				reached.CompareAndSwap(0, time.Now().UnixNano())
+				return nil
+			}}
+			outdated := func(_ context.Context, e *Event) (bool, bool) {
+				if e.Kind == sink.Role || e.State == Resolved {
+					return false, true
+				}
+				known := reached.Load() != 0 && time.Since(time.Unix(0, reached.Load())) > 2*time.Second
+				return known && tc.served, known
+			}
+			w := start(t, Options{Outdated: outdated}, map[string]*fake{"a": f}, plainSink("a", func(s *sink.Sink) {
+				s.Events, s.Level, s.Webhook, s.Script = append(s.Events, sink.Incident), slog.LevelWarn, nil, &sink.Script{}
+			}))
+			w.Add(Event{Kind: sink.Role, Level: slog.LevelWarn, Text: "role", Time: time.Now()})
+			w.Add(Event{Kind: sink.Verdict, Level: slog.LevelError, Text: "verdict", Time: time.Now()})
+			w.Add(Event{Kind: sink.Incident, Level: slog.LevelError, Key: "k", State: Open, Text: "open", Time: time.Now()})
+			time.Sleep(30 * time.Second)
+			w.Add(Event{Kind: sink.Incident, Peak: slog.LevelError, Key: "k", State: Resolved, Text: "end", Time: time.Now()})
+			time.Sleep(5 * time.Minute)
+			if got := f.taken(); got != tc.want || w.Status()[0].Dropped > 0 {
+				t.Errorf("got %q, want %q; %+v", got, tc.want, w.Status())
+			}
+			w.stop()
+		})
+	}
+}
+
+// A retry can connect before the director has contact with its cluster.
+func TestWebhookRechecksOnceItIsConnected(t *testing.T) {
+	var connections, requests atomic.Int32
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.Header().Set("Connection", "close")
+		w.WriteHeader(http.StatusBadGateway)
+	}))
+	srv.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	srv.Start()
+	defer srv.Close()
+	n, err := New(Options{Outdated: func(context.Context, *Event) (bool, bool) {
+		known := connections.Load() > 1
+		return known, known
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Set([]sink.Sink{plainSink("a", func(s *sink.Sink) { s.Webhook.URL = srv.URL })})
+	runtest.Start(t, n.Run)
+	n.Add(Event{Kind: sink.Verdict, Time: time.Now()})
+	polltest.Until(t, "the event is dropped", func() bool { return requests.Load() > 0 && n.Status()[0].Queued == 0 })
+	if requests.Load() != 1 {
+		t.Errorf("the event was sent %d times", requests.Load())
+	}
+	if st := n.Status()[0]; !st.Failing.IsZero() {
+		t.Errorf("the sink still counts as failing: %+v", st)
+	}
+}

@@ -1,0 +1,59 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/host/program"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+// envPrefix is the prefix of the environment variables for programs. DROVER_DIRECTOR, which the command line reads, must not have it.
+const envPrefix = "DROVER_EVENT_"
+
+// script runs a program for each event. Exit status 0 means that it has accepted the event.
+type script struct {
+	set      *sink.Script
+	response string
+}
+
+func (*script) most() int { return 1 }
+
+func (s *script) reply() string { return s.response }
+
+// environment returns the environment variables for an event.
+func environment(e *Event) []string {
+	var out []string
+	for _, f := range e.fields() {
+		out = append(out, envPrefix+strings.ToUpper(f.name)+"="+strings.ReplaceAll(f.value, "\x00", ""))
+	}
+	return out
+}
+
+func (s *script) send(ctx context.Context, list []*Event) error {
+	cred, err := program.Credential(s.set.User, false)
+	if err != nil {
+		return fmt.Errorf("cannot be run as %q: %w", s.set.User, err)
+	}
+	in, err := json.Marshal(list[0])
+	if err != nil {
+		return &rejectedError{err}
+	}
+	cmd := program.New(ctx, cred, environment(list[0]), s.set.Command...)
+	cmd.Stdin = bytes.NewReader(append(in, '\n'))
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("cannot be run: %w", err)
+	}
+	if err := cmd.Wait(); err != nil {
+		if output := cmd.Words(); output != "" {
+			return fmt.Errorf("%w: %s", err, output)
+		}
+		return err
+	}
+	s.response = plaintext.Line(cmd.Words(), program.MaxWords)
+	return nil
+}

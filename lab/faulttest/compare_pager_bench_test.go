@@ -1,0 +1,147 @@
+//go:build kernel && bench
+
+package faulttest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/drover-lb/drover/internal/host/sysmon"
+	"github.com/drover-lb/drover/internal/testutil/daemontest"
+	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/lab/faulttest/regression"
+)
+
+const (
+	// pagedOutage is the shortest outage that must raise an alert.
+	pagedOutage = 25 * time.Second
+	// alertDeadline is how long after the beginning of an outage its alert may arrive.
+	alertDeadline = time.Minute
+
+	// alertmanagerConfig notifies at once about each new alert.
+	alertmanagerConfig = `route: {receiver: pager, group_by: ["..."], group_wait: 0s, group_interval: 5s}
+receivers: [{name: pager, webhook_configs: [{url: "http://127.0.0.1:9094/", send_resolved: true}]}]
+`
+)
+
+// manualScript matches the script for Alertmanager in a release's manual, and the sink in its comment.
+var manualScript = regexp.MustCompile("(?s)### Alertmanager\n.*?```sh\n(#!/bin/sh\n# notify: \\[([^\n]*)\\]\n.*?)```")
+
+// alertmanager is the real program, with a receiver that records when it would wake a person.
+type alertmanager struct {
+	c      *cluster
+	url    string
+	script string  // of the manual
+	sink   mapping // for the directors
+
+	mu     sync.Mutex // guards alerts
+	alerts []alert
+}
+
+// alert lasts from the notification that it fires to the one that it is resolved.
+type alert struct {
+	span
+	labels map[string]string
+}
+
+// stillFiring is the end of an alert that has not been resolved.
+const stillFiring = time.Duration(math.MaxInt64)
+
+// startAlertmanager runs it on the observer, for the script in monitoring.md in a directory. It returns nil if there is no such
+// script.
+func startAlertmanager(c *cluster, docs string) *alertmanager {
+	manual, _ := os.ReadFile(filepath.Join(docs, "monitoring.md")) // early releases lack it
+	found := manualScript.FindSubmatch(manual)
+	if found == nil {
+		return nil
+	}
+	a, dir, observer := &alertmanager{c: c, script: string(found[1])}, c.t.TempDir(), c.world.Machine("observer")
+	c.must(os.WriteFile(dir+"/drover-alertmanager", found[1], 0o755))
+	c.must(yaml.Unmarshal(found[2], &a.sink))
+	a.url = fmt.Sprintf("http://%s:9093", observer.Host.Interfaces[0].Addresses[0].Addr())
+	a.sink["script"], a.sink["user"] = []string{dir + "/drover-alertmanager", a.url}, "root"
+
+	receiver := &http.Server{Handler: a}
+	c.t.Cleanup(func() { _ = receiver.Close() })
+	c.must(observer.Do(func() error {
+		l, err := net.Listen("tcp4", "127.0.0.1:9094")
+		if err == nil {
+			go func() { _ = receiver.Serve(l) }()
+		}
+		return err
+	}))
+	filetest.Write(c.t, dir+"/alertmanager.yml", alertmanagerConfig)
+	cmd := exec.Command("prometheus-alertmanager", "--config.file", dir+"/alertmanager.yml", "--storage.path", dir,
+		"--web.listen-address", ":9093", "--cluster.listen-address", "")
+	daemontest.Start(c.t, cmd, observer.Start)
+	c.await("Alertmanager", func(ctx context.Context) error {
+		probe := exec.CommandContext(ctx, "curl", "-fs", "-o", "/dev/null", a.url+"/-/ready")
+		return errors.Join(observer.Start(probe), probe.Wait())
+	})
+	sysmon.Calm(cmd.Process.Pid)
+	return a
+}
+
+func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	var notification struct {
+		Status                          string
+		CommonLabels, CommonAnnotations map[string]string
+	}
+	err := json.NewDecoder(r.Body).Decode(&notification)
+	a.c.log.logf("pager", "%+v (error: %v)", notification, err)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := a.c.log.now()
+	for i, earlier := range a.alerts {
+		if maps.Equal(earlier.labels, notification.CommonLabels) {
+			a.alerts[i].end = min(earlier.end, now)
+		}
+	}
+	if notification.Status == "firing" {
+		a.alerts = append(a.alerts, alert{span{now, stillFiring}, notification.CommonLabels})
+	}
+}
+
+// measure adds the alerts to the result of a workload, whose new clients have had these outages.
+func (a *alertmanager) measure(r result, w *workload, outages []span) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r[regression.SilentOutages], r[regression.BelittledOutages], r[regression.FalseAlerts] = 0, 0, 0
+	for _, outage := range outages {
+		if outage.end-outage.begin < pagedOutage {
+			continue
+		}
+		deadline := outage.begin + alertDeadline
+		announces := func(x alert) bool { return x.begin >= outage.begin && x.begin <= deadline }
+		outlasts := func(x alert) bool {
+			return x.labels["severity"] == "critical" && x.begin <= max(deadline, outage.end) && x.end >= outage.end
+		}
+		isSilent := !slices.ContainsFunc(a.alerts, announces)
+		if isSilent {
+			r[regression.SilentOutages]++
+		}
+		if isSilent || !slices.ContainsFunc(a.alerts, outlasts) { // an alert that was never resolved outlasts every later outage
+			r[regression.BelittledOutages]++
+		}
+	}
+	for _, x := range a.alerts {
+		if w.cell.routine || x.begin < w.began {
+			r[regression.FalseAlerts]++
+		}
+	}
+}
