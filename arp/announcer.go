@@ -15,9 +15,6 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// MaxClaims is the number of addresses that an Announcer of any release accepts. This one accepts 65,536.
-const MaxClaims = 4096
-
 // claimLimit limits the number of addresses that one Announcer announces. It equals the limit of the fence.
 const claimLimit = 65536
 

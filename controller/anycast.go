@@ -23,19 +23,6 @@ const (
 	// AnycastLifetimeByOthers is the minimum lifetime if another program advertises the addresses of this host. In this case routers send
 	// packets for as long as the VIP exists, while its real servers are not checked. A director that is restarted is back earlier.
 	AnycastLifetimeByOthers = 15 * time.Second
-
-	// Everywhere is the former name of AnycastGroup.
-	//
-	// Deprecated: use [AnycastGroup].
-	Everywhere = AnycastGroup
-	// EverywhereLifetime is the former name of AnycastLifetime.
-	//
-	// Deprecated: use [AnycastLifetime].
-	EverywhereLifetime = AnycastLifetime
-	// UntoldLifetime is the former name of AnycastLifetimeByOthers.
-	//
-	// Deprecated: use [AnycastLifetimeByOthers].
-	UntoldLifetime = AnycastLifetimeByOthers
 )
 
 // GroupOf returns the group whose role decides whether a director serves a VIP: [AnycastGroup] for all anycast VIPs.

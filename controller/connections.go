@@ -21,9 +21,6 @@ type Syncer interface{ handover.Syncer }
 type SyncMode string
 
 const (
-	// SyncFollow: the master runs while any group is active, the backup while any group is standby. With a single group, that is one of
-	// them, and both for a few seconds after each change.
-	SyncFollow SyncMode = ""
 	// SyncBoth: both run always.
 	SyncBoth SyncMode = "both"
 )

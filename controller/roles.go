@@ -81,11 +81,6 @@ type roleChange struct {
 // ErrStandalone is returned by SetRole on a standalone director.
 var ErrStandalone = errors.New("a standalone director is always active")
 
-// ErrAlone is the former name of ErrStandalone.
-//
-// Deprecated: use [ErrStandalone].
-var ErrAlone = ErrStandalone
-
 // errSuperseded is returned to a call of SetRole if the role changes again before the call is complete.
 var errSuperseded = errors.New("the role was changed again")
 

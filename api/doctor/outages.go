@@ -18,9 +18,6 @@ type Outage struct {
 	Routed bool
 }
 
-// Outages is [Watcher.Outages] for a single examination.
-func Outages(ctx context.Context, f *Facts) []Outage { return new(Watcher).Outages(ctx, f) }
-
 // Watcher examines this host for a daemon that does so regularly. It only reads what its findings depend on, so that large tables of the
 // kernel cost little. The zero value is ready for use. It is not safe for concurrent use.
 type Watcher struct{ firewall firewallWatch }

@@ -75,8 +75,3 @@ func differing(out []string, place string, old, now []string) []string {
 	}
 	return out
 }
-
-// Beside returns the result of [DiffSettings].
-//
-// Deprecated: use [Compare].
-func Beside(old, s *Spec) []string { return DiffSettings(old, s) }

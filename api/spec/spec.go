@@ -51,11 +51,6 @@ const (
 // all of them.
 func (v *VIP) IsAnycast() bool { return v.Announce != ByARP }
 
-// Everywhere is the former name of IsAnycast.
-//
-// Deprecated: use [VIP.IsAnycast].
-func (v *VIP) Everywhere() bool { return v.IsAnycast() }
-
 // Loopback is the interface of anycast VIPs, which are not announced by ARP.
 const Loopback = "lo"
 

@@ -223,17 +223,6 @@ func (r *Replicator) Change(ctx context.Context, epoch uint64, base Version, con
 	return r.order(ctx, func(l Log) (Log, Entry, bool, error) { return r.propose(l, epoch, base, content, m) })
 }
 
-// Rollback makes the content of an earlier version the newest change.
-func (r *Replicator) Rollback(ctx context.Context, epoch uint64, base, to Version, m Meta) (Result, error) {
-	return r.order(ctx, func(l Log) (Log, Entry, bool, error) {
-		old, err := l.Get(to)
-		if err != nil {
-			return l, Entry{}, false, err
-		}
-		return r.propose(l, epoch, base, old.Content, rollbackMeta(to, m))
-	})
-}
-
 // Settled reports whether [Replicator.Activate] has nothing left to do in epoch.
 func (r *Replicator) Settled(epoch uint64) bool {
 	l := r.Log()

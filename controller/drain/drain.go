@@ -43,11 +43,6 @@ func Requested(r *spec.RealServer) spec.Drain {
 	return r.Drain
 }
 
-// Wish returns the result of [Requested].
-//
-// Deprecated: use [Requested].
-func Wish(r *spec.RealServer) spec.Drain { return Requested(r) }
-
 // Counts has the number of connections to a real server in the kernel.
 type Counts struct {
 	// Known is set if the counts are from the active director and the server has weight 0 in the kernel. Otherwise there may be more

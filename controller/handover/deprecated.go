@@ -39,18 +39,6 @@ func (h *Handover) Adopt(ctx context.Context, from []ServerConnection) (n int, e
 	return h.correct(ctx, Asked{When: time.Now()}, from, true)
 }
 
-// AdoptWaiting adopts the connections of earlier calls of Adopt whose real servers have entered the table since.
-//
-// Deprecated: a director reconciles [Handover.Table] instead.
-func (h *Handover) AdoptWaiting(ctx context.Context) (n int, err error) {
-	list := h.waiting
-	h.waiting = nil
-	if len(list) == 0 || !h.Listens() {
-		return 0, nil
-	}
-	return h.Adopt(ctx, list)
-}
-
 // Ended makes the kernel stop counting connections as active that are missing in have, the response of the real servers, and returns their
 // number.
 //

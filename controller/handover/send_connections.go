@@ -17,10 +17,6 @@ const (
 	// quickListing is the number of connections up to which a successor is expected to get the newest ones from this process, before the
 	// kernel would have sent them. With more, the master daemon runs until it has.
 	quickListing = 100_000
-	// SendMost was the number of connections above which none was sent to another director.
-	//
-	// Deprecated: there is no limit.
-	SendMost = 100_000
 	// SendSince is how long the kernel holds back the newest connection: IPVS_SYNC_FLUSH_TIME, and up to
 	// IPVS_SYNC_CHECK_PERIOD more. It has sent older ones.
 	SendSince = 3 * time.Second
@@ -40,10 +36,6 @@ func shouldSend(x *ipvs.Connection) bool {
 	}
 	return false
 }
-
-// Introduce sends all connections to the VIPs of this director to one that has just joined. The kernel would only send each with its next
-// packet, after sync_refresh_period at the earliest, and idle ones never.
-func (h *Handover) Introduce(ctx context.Context) { h.Resend(ctx, time.Time{}) }
 
 // Resend sends the connections to the VIPs of this director that have had a packet since a time to the other directors. It waits in
 // [Loop].Await for as long as the table is read.

@@ -6,14 +6,6 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Next returns the table for s when it replaces old, the spec of view v. Known servers keep their state, with their weight in s, and new
-// ones count as up. The table for old itself is returned by [Want].
-func Next(s, old *spec.Spec, v View, have plan.State) plan.State {
-	t := Table{Spec: s, View: v.known(), Have: &have}
-	t.Succeed(old)
-	return t.Wanted()
-}
-
 // Succeed changes t, whose view is about the servers of old, to the table of its own specification, which replaces old.
 func (t *Table) Succeed(old *spec.Spec) {
 	if t.Spec == old || t.View == nil {

@@ -42,9 +42,6 @@ func (c *Client) Tell(ctx context.Context, cfg *Config) (*Status, error) {
 	return c.do(ctx, http.MethodPut, bytes.NewReader(b))
 }
 
-// Status returns the state of the speaker. ctx must have a timeout.
-func (c *Client) Status(ctx context.Context) (*Status, error) { return c.do(ctx, http.MethodGet, nil) }
-
 func (c *Client) do(ctx context.Context, method string, body io.Reader) (*Status, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://speaker"+Path, body)
 	if err != nil {

@@ -153,15 +153,6 @@ func (t *Updater) report(st *Status, err error) {
 	}
 }
 
-// ConfigFor returns the configuration for the given settings. It reads the password files.
-func ConfigFor(o *bgpconf.Options, self netip.Addr, routes []Route) (*Config, error) {
-	out, err := configFor(o, self, routes, make(passwords))
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // configFor returns the configuration for the given settings. An unreadable password is reported, and only affects the session with its router.
 func configFor(o *bgpconf.Options, self netip.Addr, routes []Route, known passwords) (*Config, error) {
 	out := &Config{AS: o.AS, RouterID: o.RouterID, Communities: o.Communities, HoldTime: int(o.HoldTime / time.Second), ConnectRetry: int(o.ConnectRetry / time.Second), Restart: int(o.Restart / time.Second),

@@ -62,12 +62,6 @@ type Field struct {
 	hop         bool // hop-by-hop: only for this connection
 }
 
-// HopByHop reports whether the field is only for this connection (RFC 9110, section 7.6.1).
-func (f *Field) HopByHop() bool { return f.hop }
-
-// IsHost reports whether the field is Host.
-func (f *Field) IsHost() bool { return f.kind == host }
-
 // Framing is how the length of a body is determined.
 type Framing uint8
 

@@ -105,16 +105,6 @@ func (h *Head) version(b []byte, i int) (int, error) {
 // HasHost reports whether there is a Host field.
 func (h *Head) HasHost() bool { return h.hosts > 0 }
 
-// AppendUpgrade appends the Upgrade fields, which AppendFields omits, to dst.
-func (h *Head) AppendUpgrade(dst []byte) []byte {
-	for i := range h.Fields {
-		if f := &h.Fields[i]; f.kind == upgrade {
-			dst = append(dst, h.raw[f.start:f.end]...)
-		}
-	}
-	return dst
-}
-
 // Field returns the value of the n-th field (from 0) with this name. Upper and lower case are ignored.
 func (h *Head) Field(name string, n int) ([]byte, bool) {
 	for i := range h.Fields {

@@ -66,9 +66,3 @@ func (r *Response) parse(b []byte, toHead bool) error {
 	}
 	return nil
 }
-
-// HasLength reports whether there is a Content-Length field.
-func (h *Head) HasLength() bool { return h.lengths > 0 }
-
-// Coded reports whether there is a Transfer-Encoding field. Its value is always chunked.
-func (h *Head) Coded() bool { return h.coded }

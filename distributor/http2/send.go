@@ -101,11 +101,6 @@ func (c *Conn) localEnded(s *Stream) {
 // LocalEnded reports whether our side of the stream is complete.
 func (s *Stream) LocalEnded() bool { return s.localEnded }
 
-// Given is the old name of LocalEnded.
-//
-// Deprecated: use [Stream.LocalEnded].
-func (s *Stream) Given() bool { return s.LocalEnded() }
-
 // Consumed allows the peer to send n more bytes of the stream's data.
 func (c *Conn) Consumed(s *Stream, n int) {
 	if s.remoteEnded {

@@ -1,12 +1,9 @@
 package http2
 
 import (
-	"net/http"
 	"strconv"
 	"strings"
 	"unsafe"
-
-	"github.com/drover-lb/drover/distributor/http1"
 )
 
 // AppendRequest appends the header of a request in the format of HTTP/1.1. Unless e.End is set, a body follows: with its Content-Length, or
@@ -74,28 +71,6 @@ func appendField(dst []byte, name, value string) []byte {
 	return append(append(append(append(dst, name...), ": "...), value...), "\r\n"...)
 }
 
-// AppendResponse appends the header of a response in the format of HTTP/1.1; toHead is set if the request was a HEAD request. It reports
-// whether the body follows in chunks.
-//
-// Deprecated: use [Event.Response], which loses nothing that HTTP/1.1 cannot express.
-func (e *Event) AppendResponse(dst []byte, toHead bool) (_ []byte, chunked bool) {
-	dst = strconv.AppendInt(append(dst, "HTTP/1.1 "...), int64(e.Status), 10)
-	dst = append(append(append(dst, ' '), http.StatusText(e.Status)...), "\r\n"...)
-	sized := false
-	for _, f := range e.Fields[1:] {
-		sized = sized || f.Name == "content-length"
-		dst = appendField(dst, f.Name, f.Value)
-	}
-	switch {
-	case sized || toHead || e.Status < 200 || e.Status == 204 || e.Status == 304:
-	case e.End:
-		dst = append(dst, "content-length: 0\r\n"...)
-	default:
-		dst, chunked = append(dst, "transfer-encoding: chunked\r\n"...), true
-	}
-	return append(dst, "\r\n"...), chunked
-}
-
 // AppendBody appends the data of an event as a chunk, and at the end of the body also the last chunk and the trailer section.
 //
 // Deprecated: use [Event.Part], which loses nothing that HTTP/1.1 cannot express.
@@ -114,46 +89,6 @@ func (e *Event) AppendBody(dst []byte) []byte {
 		}
 	}
 	return append(dst, "\r\n"...)
-}
-
-// HeadFields adds the fields of an HTTP/1.1 message, except for the hop-by-hop fields.
-//
-// Deprecated: use [Conn.WriteTrailers], which loses nothing that HTTP/1.1 cannot express.
-func (c *Conn) HeadFields(h *http1.Head) {
-	for i := range h.Fields {
-		if f := &h.Fields[i]; !f.HopByHop() {
-			c.enc.addHTTP1(f.Name, f.Value)
-		}
-	}
-}
-
-// SendResponse sends the header of a response.
-//
-// Deprecated: use [Conn.WriteResponse], which loses nothing that HTTP/1.1 cannot express.
-func (c *Conn) SendResponse(s *Stream, r *http1.Response, end bool) {
-	c.enc.add(statusName, status(r.Status))
-	c.HeadFields(&r.Head)
-	c.SendHeaders(s, end)
-}
-
-// SendRequest sends the header of a request.
-//
-// Deprecated: use [Conn.WriteRequest], which loses nothing that HTTP/1.1 cannot express.
-func (c *Conn) SendRequest(s *Stream, r *http1.Request, scheme string, end bool) {
-	s.head = string(r.Method) == "HEAD"
-	c.Field(":method", string(r.Method))
-	c.Field(":scheme", scheme)
-	if len(r.Host) > 0 {
-		c.Field(":authority", string(r.Host))
-	}
-	c.Field(":path", pathOf(r.Target))
-	for i := range r.Fields {
-		if f := &r.Fields[i]; !f.HopByHop() && !f.IsHost() {
-			c.enc.addHTTP1(f.Name, f.Value)
-		}
-	}
-	c.Field("te", "trailers") // trailers are forwarded, and gRPC servers require this field
-	c.SendHeaders(s, end)
 }
 
 var statusName = nameOfLower(":status")

@@ -12,15 +12,6 @@ const (
 	maxRegrown = 8
 )
 
-// LimitSockets sets whether new sockets get small buffers.
-func (m *Memory) LimitSockets(on bool) {
-	if on {
-		m.ShortOfSockets(1)
-	} else {
-		m.ShortOfSockets(0)
-	}
-}
-
 // ShortOfSockets sets the buffers of new and full sockets: 128 KiB at level 1, and half as much at each further one, down to 8 KiB. Below
 // level 1, the kernel sizes them.
 func (m *Memory) ShortOfSockets(level int) {

@@ -31,8 +31,7 @@ const (
 	// maxStartDelay limits how long a starting distributor waits for its configuration, and for members of empty pools.
 	maxStartDelay = 5 * time.Second
 	// fetchTimeout is the time limit of a request to a director, and fetchRetryInterval the time before a failed one is repeated.
-	fetchTimeout       = 3 * time.Second
-	fetchRetryInterval = time.Second
+	fetchTimeout = 3 * time.Second
 )
 
 // member connects a distributor to its cluster. It learns the members of the pools and their health.

@@ -121,21 +121,5 @@ func netSetting(name string) int {
 	return n
 }
 
-// AllConnections lists the TCP connections to the given addresses, of sockets and behind destination NAT. If only the latter cannot be
-// listed, it returns the former with the error.
-func (s *Sockets) AllConnections(addrs []netip.Addr) ([]Connection, error) {
-	out, err := s.Connections(addrs)
-	if err != nil {
-		return nil, err
-	}
-	flows, err := Translations(addrs)
-	for _, f := range flows {
-		if f.State != 0 {
-			out = append(out, f.Connection)
-		}
-	}
-	return out, err
-}
-
 // Forget discards the history of a service, so that it is not down before it has had a listener again.
 func (t *Tracker) Forget(s Service) { delete(t.seen, s) }

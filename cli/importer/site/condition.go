@@ -25,8 +25,7 @@ type Expr [][]Literal
 
 // The constant expressions.
 var (
-	True  = Expr{{}}
-	False = Expr(nil)
+	True = Expr{{}}
 )
 
 // And returns the conjunction, without terms that contradict themselves.
@@ -86,12 +85,6 @@ func (e Expr) Or(other Expr) Expr {
 // termImplies reports whether all literals of b are known to hold if all literals of a do.
 func termImplies(a, b []Literal) bool {
 	return !slices.ContainsFunc(b, func(m Literal) bool { return !slices.ContainsFunc(a, func(l Literal) bool { return l.implies(m) }) })
-}
-
-// Not returns the negation.
-func (e Expr) Not() Expr {
-	out, _ := e.negate(-1)
-	return out
 }
 
 // negate returns the negation, unless it has more terms than a limit that is not negative.
