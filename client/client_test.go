@@ -19,7 +19,7 @@ import (
 
 func TestOnlyStandardLibrary(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.Name}}{{end}}", ".").CombinedOutput()
-	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "plaintext problem admin certfile apiconn client" {
+	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "phrase problem admin textfile certfile apiconn client" {
 		t.Errorf("got %s, %v", got, err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/realserver"
+	"github.com/drover-lb/drover/realserver/arpproof"
 	"github.com/drover-lb/drover/realserver/kernel"
-	"github.com/drover-lb/drover/realserver/proof"
 )
 
 // Accept packets for a VIP without replying to ARP for it, until an interrupt. That needs root.
@@ -30,7 +30,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	prover := proof.New(slog.Default())
+	prover := arpproof.New(slog.Default())
 	defer prover.Close()
 	agent, err := realserver.New(realserver.Options{Kernel: k, Sysctls: keeper, Prover: prover, State: "/run/example/agent.json"}, config)
 	if err != nil {

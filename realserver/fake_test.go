@@ -24,8 +24,8 @@ import (
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/realserver/arpproof"
 	"github.com/drover-lb/drover/realserver/kernel"
-	"github.com/drover-lb/drover/realserver/proof"
 )
 
 var (
@@ -202,25 +202,25 @@ func (h *host) ARPIgnore(link string) (int, error) {
 }
 
 // Prove implements Prover with the fake kernel.
-func (h *host) Prove(_ context.Context, ifi proof.Interface, addrs []netip.Addr) []proof.Verdict {
+func (h *host) Prove(_ context.Context, ifi arpproof.Interface, addrs []netip.Addr) []arpproof.Verdict {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.proofs++
 	ignore := max(h.get("all/arp_ignore"), h.get(ifi.Name+"/arp_ignore"))
-	var out []proof.Verdict
+	var out []arpproof.Verdict
 	for _, a := range addrs {
-		v := proof.Verdict{Addr: a, Interface: ifi.Name, Result: proof.Silent}
+		v := arpproof.Verdict{Addr: a, Interface: ifi.Name, Result: arpproof.Silent}
 		for _, at := range h.addrs {
 			if at.Prefix.Addr() != a {
 				continue
 			}
 			own := at.Index == ifi.Index
 			if own || h.stubborn || a.Is4() && ignore == 0 {
-				v.Result = proof.Answers
+				v.Result = arpproof.Answers
 			}
 		}
 		if h.cannot != "" {
-			v.Result, v.Reason = proof.Unproven, h.cannot
+			v.Result, v.Reason = arpproof.Unproven, h.cannot
 		}
 		out = append(out, v)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/host/flowset"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 // switchGrace is the time that directors have to switch to a tunnel that replaces another one in the file.
@@ -27,7 +27,7 @@ type formerTunnels struct {
 }
 
 // connectionLister calls f for the TCP connections to VIPs.
-type connectionLister = func(vips []netip.Addr, f func(local.Connection)) error
+type connectionLister = func(vips []netip.Addr, f func(listening.Connection)) error
 
 // addTo returns t, the tunnels of c, with the former ones that are still needed.
 func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections connectionLister, now time.Time) *Tunnels {
@@ -67,7 +67,7 @@ func (f *formerTunnels) expire(vips []netip.Addr, connections connectionLister, 
 			open[k] = flowset.Set{}
 		}
 	}
-	err := connections(vips, func(c local.Connection) {
+	err := connections(vips, func(c listening.Connection) {
 		for k, set := range open {
 			if c.Live() && c.Local.Addr() == k.VIP && (k.open == nil || k.open.Has(c.Client, c.Local)) {
 				set.Add(c.Client, c.Local)
@@ -94,7 +94,7 @@ func (a *Agent) tunnelsInUse() *Tunnels {
 	return a.former.addTo(a.cfg.Tunnels, a.cfg, a.opts.eachConnection, time.Now())
 }
 
-func (o *Options) eachConnection(vips []netip.Addr, f func(local.Connection)) error {
+func (o *Options) eachConnection(vips []netip.Addr, f func(listening.Connection)) error {
 	if o.EachConnection != nil {
 		return o.EachConnection(vips, f)
 	}

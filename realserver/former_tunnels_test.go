@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 func TestFormerTunnelsStayForTheirConnections(t *testing.T) {
@@ -38,10 +38,10 @@ func TestFormerTunnelsStayForTheirConnections(t *testing.T) {
 			var f formerTunnels
 			now := time.Now()
 			for i, s := range tt.steps {
-				connections := func([]netip.Addr) (out []local.Connection, _ error) {
+				connections := func([]netip.Addr) (out []listening.Connection, _ error) {
 					for _, port := range s.clients {
-						out = append(out, local.Connection{Client: netip.AddrPortFrom(netip.MustParseAddr("203.0.113.7"), port),
-							Local: netip.MustParseAddrPort("192.0.2.10:80"), State: local.Established})
+						out = append(out, listening.Connection{Client: netip.AddrPortFrom(netip.MustParseAddr("203.0.113.7"), port),
+							Local: netip.MustParseAddrPort("192.0.2.10:80"), State: listening.Established})
 					}
 					return out, nil
 				}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/drover-lb/drover/realserver/proof"
+	"github.com/drover-lb/drover/realserver/arpproof"
 )
 
 // disturbedHost calls the next function of during around each test.
@@ -17,7 +17,7 @@ type disturbedHost struct {
 
 type disturbance func(h *host, test func())
 
-func (d *disturbedHost) Prove(ctx context.Context, ifi proof.Interface, addrs []netip.Addr) (verdicts []proof.Verdict) {
+func (d *disturbedHost) Prove(ctx context.Context, ifi arpproof.Interface, addrs []netip.Addr) (verdicts []arpproof.Verdict) {
 	if len(d.during) == 0 {
 		return d.host.Prove(ctx, ifi, addrs)
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Options of [Read].
@@ -119,7 +119,7 @@ func (f *Facts) runWithin(ctx context.Context, timeout time.Duration, list ...re
 			got.enter(f)
 		}
 		if got.err != nil {
-			f.miss("%s: %v", r.what, plaintext.Cause(got.err))
+			f.miss("%s: %v", r.what, phrase.Cause(got.err))
 		}
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/daemon/process"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // requestTimeout limits the time that a handler may take.
@@ -55,7 +56,7 @@ func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFu
 		if errors.As(err, &refused) && refused.Status/100 >= 4 && refused.Status/100 <= 5 {
 			body = *refused
 		}
-		body.Text = plaintext.Cause(err)
+		body.Text = phrase.Cause(err)
 		process.WriteJSON(w, body.Status, body)
 	}
 }
@@ -77,7 +78,7 @@ func DecodeBody(r *http.Request, out any) error {
 	if len(b) > api.MaxBody {
 		return errLongBody
 	}
-	b, err = plaintext.Decode(b) // encoding/json would replace invalid UTF-8
+	b, err = textfile.Decode(b) // encoding/json would replace invalid UTF-8
 	if err != nil {
 		return admin.Refuse(http.StatusBadRequest, "the request body is not valid JSON: %v", err)
 	}

@@ -5,12 +5,12 @@ import (
 	"net/netip"
 
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // CostOfMove returns why a director requests steady leases; "" if it does not, or if the operator has chosen the lease.
-func CostOfMove(o *clusterconf.Options, s *Spec, hooks []sink.Hook) string {
+func CostOfMove(o *clusterconf.Options, s *Spec, hooks []notifyconf.Hook) string {
 	if o.ExplicitLease || o.Standalone {
 		return ""
 	}

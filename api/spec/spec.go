@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -158,9 +158,9 @@ type File struct {
 	// HTTP configures the web page and metrics.
 	HTTP httpconf.Options
 	// Notify has the recipients of notifications.
-	Notify []sink.Sink
+	Notify []notifyconf.Sink
 	// RoleHooks has the programs that act on the role of this director.
-	RoleHooks []sink.Hook
+	RoleHooks []notifyconf.Hook
 	// NoIPVS is the reason why this host cannot use IPVS, so that the file must not have services; nil if it can. The daemon sets it.
 	NoIPVS error
 	// BGP configures the routers to which VIPs are advertised; nil for none.

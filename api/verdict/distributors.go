@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -167,7 +167,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	}
 	names := slices.Sorted(maps.Keys(down))
 	if len(down) > 0 {
-		p.Cause = "checks or requests fail for " + plaintext.List(names, maxNamed)
+		p.Cause = "checks or requests fail for " + phrase.List(names, maxNamed)
 	}
 	if worst.Unused {
 		p.Severity, where = problem.Notice, where+"; nothing uses it"
@@ -208,7 +208,7 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 		r.add(problem.Empty, problem.Details{Text: "the distributor has no listeners"})
 	}
 	checkDistributor(&r, d)
-	return r.verdict(fmt.Sprintf("%s, %d of %s in", plaintext.Plural(len(d.Pools), "pool"), serving, plaintext.Plural(servers, "real server")))
+	return r.verdict(fmt.Sprintf("%s, %d of %s in", phrase.Plural(len(d.Pools), "pool"), serving, phrase.Plural(servers, "real server")))
 }
 
 // failuresOf is like [Site.failedServers], on the distributor itself.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -40,5 +40,5 @@ func OfRealServer(s *api.RealServer) api.Verdict {
 	if s.Draining {
 		r.add(problem.Draining, problem.Details{Text: "the server is draining"})
 	}
-	return r.verdict(fmt.Sprintf("%d of %s ready", ready, plaintext.Plural(len(s.VIPs), "VIP")))
+	return r.verdict(fmt.Sprintf("%d of %s ready", ready, phrase.Plural(len(s.VIPs), "VIP")))
 }

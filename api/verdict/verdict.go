@@ -13,7 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -98,7 +98,7 @@ func Of(s *Site) api.Verdict {
 
 // Unavailable returns the verdict on a daemon whose state cannot be determined.
 func Unavailable(err error) api.Verdict {
-	return api.Verdict{State: api.Undetermined, Summary: plaintext.Cause(err), Problems: []api.Problem{}}
+	return api.Verdict{State: api.Undetermined, Summary: phrase.Cause(err), Problems: []api.Problem{}}
 }
 
 // Text returns the state of a verdict with its summary, such as "degraded: 1 real server out".
@@ -184,12 +184,12 @@ func (s *Site) counts(vips []VIP) string {
 			held++
 		}
 	}
-	text, pools := fmt.Sprintf("%d of %s served", held, plaintext.Plural(len(vips), "VIP")), s.Pools()
+	text, pools := fmt.Sprintf("%d of %s served", held, phrase.Plural(len(vips), "VIP")), s.Pools()
 	if n := len(s.Tally.endpoints); n > 0 {
-		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, plaintext.Plural(n, "service"), serving, plaintext.Plural(servers, "real server"))
+		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, phrase.Plural(n, "service"), serving, phrase.Plural(servers, "real server"))
 	}
 	if len(pools) > 0 {
-		text += fmt.Sprintf(", %d of %s in", poolsInService(pools), plaintext.Plural(len(pools), "pool"))
+		text += fmt.Sprintf(", %d of %s in", poolsInService(pools), phrase.Plural(len(pools), "pool"))
 	}
 	return text
 }
@@ -222,7 +222,7 @@ func (r *report) addOnce(k *problem.Kind, p problem.Details) {
 			if p.Service == "" {
 				others = "other pool"
 			}
-			first.Text, r.servers[key] = fmt.Sprintf("%s (also in %s)", x.text, plaintext.Plural(x.more, others)), x
+			first.Text, r.servers[key] = fmt.Sprintf("%s (also in %s)", x.text, phrase.Plural(x.more, others)), x
 		}
 		return
 	}

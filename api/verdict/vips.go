@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/api/spec/worktime"
+	"github.com/drover-lb/drover/api/spec/timelimit"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/speaker"
 	"github.com/drover-lb/drover/internal/problem"
@@ -165,7 +165,7 @@ func (s *Site) moving(v *VIP) bool {
 			directors, eligible = directors+1, eligible || m.State == alive && m.Ineligibility(g.Name).Text == ""
 		}
 	}
-	limit := api.MoveTime + worktime.ForVIPs(len(g.VIPs))
+	limit := api.MoveTime + timelimit.ForVIPs(len(g.VIPs))
 	return directors > 1 && eligible && !g.VacantSince.IsZero() && s.Now.Sub(g.VacantSince).Abs() < limit
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 var (
@@ -133,7 +133,7 @@ func printNodes(w io.Writer, out *api.Changed) {
 		}
 	}
 	if len(running) > 0 {
-		fmt.Fprintf(w, "  version %s is in force on %s\n", out.Version, plaintext.List(running, maxSummary))
+		fmt.Fprintf(w, "  version %s is in force on %s\n", out.Version, phrase.List(running, maxSummary))
 	}
 }
 

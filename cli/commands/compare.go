@@ -13,7 +13,8 @@ import (
 	"github.com/drover-lb/drover/cli/compare"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // maxCompared is the default of --limit.
@@ -98,7 +99,7 @@ func comparedRequests(c *cli.Context) (*compare.Requests, error) {
 	if path := c.String("requests"); path != "" {
 		in := c.App.Reader
 		if path != "-" {
-			f, err := plaintext.Open(path)
+			f, err := textfile.Open(path)
 			if err != nil {
 				return nil, err
 			}
@@ -145,7 +146,7 @@ func printDifferences(w io.Writer, r *compare.Result) {
 				continue
 			}
 			left--
-			fmt.Fprintf(w, "  %s\n    old: %s\n    new: %s\n", plaintext.Line(x.Requests[0], 300), valueOrNone(x.Old), valueOrNone(x.New))
+			fmt.Fprintf(w, "  %s\n    old: %s\n    new: %s\n", phrase.Line(x.Requests[0], 300), valueOrNone(x.Old), valueOrNone(x.New))
 		}
 		if values > maxExamples {
 			fmt.Fprintf(w, "  and %d more; -o json lists all\n", values-maxExamples)
@@ -158,5 +159,5 @@ func valueOrNone(s string) string {
 	if s == "" {
 		return "(none)"
 	}
-	return plaintext.Line(s, 300)
+	return phrase.Line(s, 300)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const (
@@ -70,7 +70,7 @@ func (h *examinedHost) examine(c *cli.Context, d *api.Client) {
 	defer cancel()
 	out, err := d.Examine(ctx, h.Node)
 	if err != nil {
-		h.Error = plaintext.Cause(err)
+		h.Error = phrase.Cause(err)
 		return
 	}
 	h.Examination = *out

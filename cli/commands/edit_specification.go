@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cluster/replica"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const (
@@ -86,5 +86,5 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 // whatFor returns the message that the history records for a change: the user's own, or else the command.
 func whatFor(c *cli.Context) string {
 	typed, _ := c.App.Metadata["typed"].(string)
-	return plaintext.Line(cmp.Or(c.String("message"), typed), replica.MaxWhat) // earlier releases reject several lines
+	return phrase.Line(cmp.Or(c.String("message"), typed), replica.MaxWhat) // earlier releases reject several lines
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/drover-lb/drover/cli/importer/keepalived"
 	"github.com/drover-lb/drover/cli/importer/ldirectord"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -120,7 +121,7 @@ func importTable(c *cli.Context) error {
 
 // wrongImporter returns an error that names the right importer for the file at path, or nil if name is right or none is known.
 func wrongImporter(path, name string) error {
-	f, err := plaintext.Open(path)
+	f, err := textfile.Open(path)
 	if err != nil {
 		return nil
 	}
@@ -180,7 +181,7 @@ func writeImport(c *cli.Context, r *importer.Result, source string) error {
 		return fmt.Errorf("the imported specification is not valid: %w", err)
 	}
 	fmt.Fprintf(c.App.ErrWriter, "%s, %s; %s\n",
-		plaintext.Plural(len(made.Spec.VIPs), "virtual IP"), plaintext.Plural(len(made.Spec.Services), "service"), countOutcomes(report))
+		phrase.Plural(len(made.Spec.VIPs), "virtual IP"), phrase.Plural(len(made.Spec.Services), "service"), countOutcomes(report))
 	if len(made.Spec.VIPs)+len(made.Spec.Services) == 0 {
 		return cli.Exit(fmt.Errorf("nothing of %s could be translated: see above", source), 2)
 	}

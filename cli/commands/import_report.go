@@ -9,8 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cli/importer"
-	importsite "github.com/drover-lb/drover/cli/importer/site"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // keepWebServer explains how to serve the closed paths that need files or FastCGI.
@@ -22,7 +22,7 @@ const keepWebServer = `To serve files and FastCGI, keep nginx behind the distrib
 `
 
 // printSiteReport prints what is closed, then what behaves differently, and with --all what is translated or harmless.
-func printSiteReport(c *cli.Context, s *importsite.Site) {
+func printSiteReport(c *cli.Context, s *proxymodel.Site) {
 	w, report := c.App.ErrWriter, s.Report()
 	printed := map[importer.Note]bool{}
 	if len(s.Closures) > 0 {
@@ -38,7 +38,7 @@ func printSiteReport(c *cli.Context, s *importsite.Site) {
 			printed[n] = true
 		}
 	}
-	if slices.ContainsFunc(s.Closures, importsite.Closure.NeedsWebServer) {
+	if slices.ContainsFunc(s.Closures, proxymodel.Closure.NeedsWebServer) {
 		fmt.Fprint(w, keepWebServer)
 	}
 	printGroup(w, "Behaves differently:", report, func(n importer.Note) bool { return n.Outcome != importer.Translated && !printed[n] })
@@ -46,7 +46,7 @@ func printSiteReport(c *cli.Context, s *importsite.Site) {
 	printSection(w, "Not needed:", s.UnneededLines())
 	printGroup(w, "Translated or harmless:", report, func(n importer.Note) bool { return n.Outcome == importer.Translated && c.Bool("all") })
 	if c.Bool("all") {
-		fmt.Fprintln(w, importsite.GeneralDifferences)
+		fmt.Fprintln(w, proxymodel.GeneralDifferences)
 	}
 }
 
@@ -78,5 +78,5 @@ func enforceStrict(c *cli.Context, r importer.Report, closures int) error {
 	if !c.Bool("strict") || inexact+closures == 0 {
 		return nil
 	}
-	return cli.Exit("the translation is not exact: see the "+plaintext.Plural(max(inexact, 1), "note")+" above", 1)
+	return cli.Exit("the translation is not exact: see the "+phrase.Plural(max(inexact, 1), "note")+" above", 1)
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/drover-lb/drover/cli/importer/haproxy"
 	"github.com/drover-lb/drover/cli/importer/nginx"
-	importsite "github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // aboutSites is the part of the help text that the importers of HTTP proxies share.
@@ -53,7 +53,7 @@ func importHAProxyCommand(flags []cli.Flag) *cli.Command {
 }
 
 // writeSite prints the configuration of a distributor and the import report.
-func writeSite(c *cli.Context, s *importsite.Site, err error) error {
+func writeSite(c *cli.Context, s *proxymodel.Site, err error) error {
 	if err != nil || len(s.Listeners) == 0 {
 		if wrong := wrongImporter(c.Args().First(), c.Command.Name); wrong != nil {
 			return cli.Exit(wrong, 2)
@@ -74,10 +74,10 @@ func writeSite(c *cli.Context, s *importsite.Site, err error) error {
 	}
 	closed := ""
 	if len(s.Closures) > 0 {
-		closed = "; " + plaintext.Plural(len(s.Closures), "place") + " closed"
+		closed = "; " + phrase.Plural(len(s.Closures), "place") + " closed"
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%s, %s, %s; %s%s\n", plaintext.Plural(len(made.Listeners), "listener"),
-		plaintext.Plural(len(made.Pools), "pool"), plaintext.Plural(len(made.Routes), "route"), countOutcomes(s.Report()), closed)
+	fmt.Fprintf(c.App.ErrWriter, "%s, %s, %s; %s%s\n", phrase.Plural(len(made.Listeners), "listener"),
+		phrase.Plural(len(made.Pools), "pool"), phrase.Plural(len(made.Routes), "route"), countOutcomes(s.Report()), closed)
 	if _, err = c.App.Writer.Write(text); err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/cli/output"
-	"github.com/drover-lb/drover/cli/starter"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
@@ -129,7 +129,7 @@ func localAddresses() map[netip.Addr]string {
 }
 
 // writeHosts writes a directory for each host, or nothing: an interrupted run only leaves a temporary directory.
-func writeHosts(dir string, hosts []starter.Host) error {
+func writeHosts(dir string, hosts []initfiles.Host) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
@@ -153,8 +153,8 @@ func writeHosts(dir string, hosts []starter.Host) error {
 	return os.Rename(unfinished, dir)
 }
 
-func modeOf(h starter.Host, file string) os.FileMode {
-	if file == starter.KeyFile || h.Private {
+func modeOf(h initfiles.Host, file string) os.FileMode {
+	if file == initfiles.KeyFile || h.Private {
 		return 0o600
 	}
 	return 0o644
@@ -180,7 +180,7 @@ type writtenHost struct {
 }
 
 // reportHosts prints the written files as JSON.
-func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
+func reportHosts(w io.Writer, dir string, hosts []initfiles.Host) error {
 	report, list := newChangeReport(""), []writtenHost{}
 	for _, h := range hosts {
 		x := writtenHost{Address: h.Address, Nodes: h.Roles, Daemons: append([]string{}, h.Daemons...), Restart: h.Restart}
@@ -198,7 +198,7 @@ func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
 }
 
 // explainHosts lists the files, and the commands that start the cluster.
-func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
+func explainHosts(w io.Writer, dir string, c *initfiles.Cluster, hosts []initfiles.Host) {
 	if c.Import != nil && c.Import.FromVRRP() {
 		explainTakeover(w, dir, c, hosts)
 		return
@@ -238,7 +238,7 @@ func commandPrefix(a netip.Addr) string {
 }
 
 // copyCommand returns the command that copies files to /etc/drover on a host.
-func copyCommand(h starter.Host, files string) string {
+func copyCommand(h initfiles.Host, files string) string {
 	switch {
 	case commandPrefix(h.Address) == "":
 		return fmt.Sprintf("cp -p %s /etc/drover/", files)
@@ -249,7 +249,7 @@ func copyCommand(h starter.Host, files string) string {
 }
 
 // explainHost lists the commands that copy files to a host, and start its daemons.
-func explainHost(w io.Writer, h starter.Host, files string) {
+func explainHost(w io.Writer, h initfiles.Host, files string) {
 	prefix, lines := commandPrefix(h.Address), []string{"# " + strings.Join(h.Roles, ", "), copyCommand(h, files)}
 	if h.Restart {
 		lines = append(lines, prefix+"drover restart realserver")

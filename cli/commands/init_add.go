@@ -15,20 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/cli/output"
-	"github.com/drover-lb/drover/cli/starter"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // additions are the options of drover init --add.
 type additions struct {
-	servers, distributors []starter.Node
+	servers, distributors []initfiles.Node
 	pools                 []string // of the servers; nil if services list them instead
 	services              []string
 	defaultPool           bool
-	listings              []starter.Listing // the result for these services
+	listings              []initfiles.Listing // the result for these services
 }
 
 func readAdditions(c *cli.Context) (a additions, err error) {
@@ -38,10 +38,10 @@ func readAdditions(c *cli.Context) (a additions, err error) {
 			return a, fmt.Errorf("--%s is only for a new cluster: --add takes --servers, --pool, --services and --distributors", flag)
 		}
 	}
-	if a.servers, err = starter.ParseNodes(splitList(c.String("servers")), ""); err != nil {
+	if a.servers, err = initfiles.ParseNodes(splitList(c.String("servers")), ""); err != nil {
 		return a, fmt.Errorf("--servers: %w", err)
 	}
-	if a.distributors, err = starter.ParseNodes(splitList(c.String("distributors")), ""); err != nil {
+	if a.distributors, err = initfiles.ParseNodes(splitList(c.String("distributors")), ""); err != nil {
 		return a, fmt.Errorf("--distributors: %w", err)
 	}
 	a.pools, a.defaultPool = splitList(c.String("pool")), !c.IsSet("pool")
@@ -76,7 +76,7 @@ func addHosts(c *cli.Context, dir string) error {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		return fmt.Errorf("another drover init is changing %s: try again", dir)
 	}
-	set, err := starter.ReadSet(dir)
+	set, err := initfiles.ReadSet(dir)
 	if err == nil {
 		set.CurrentKey = cmp.Or(runningKey(c, set), set.InstalledKey(installedDir))
 		err = a.addTo(set)
@@ -96,7 +96,7 @@ func addHosts(c *cli.Context, dir string) error {
 	if wantsJSON(c) {
 		return reportHosts(c.App.Writer, dir, set.Changed())
 	}
-	explainAdditions(c.App.Writer, dir, set.Changed(), len(a.distributors) > 0 && !set.UsesPool(starter.DistributorPool))
+	explainAdditions(c.App.Writer, dir, set.Changed(), len(a.distributors) > 0 && !set.UsesPool(initfiles.DistributorPool))
 	return nil
 }
 
@@ -104,7 +104,7 @@ func addHosts(c *cli.Context, dir string) error {
 var installedDir = "/etc/drover"
 
 // runningKey returns the fingerprint of the key that this host's director uses; "" if it does not respond, or is not part of the set.
-func runningKey(c *cli.Context, set *starter.Set) string {
+func runningKey(c *cli.Context, set *initfiles.Set) string {
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
 	var cluster api.Cluster
@@ -125,7 +125,7 @@ func runningKey(c *cli.Context, set *starter.Set) string {
 	return ""
 }
 
-func (a *additions) addServer(set *starter.Set, n starter.Node) error {
+func (a *additions) addServer(set *initfiles.Set, n initfiles.Node) error {
 	if a.pools != nil {
 		return set.AddServer(n, a.pools)
 	}
@@ -134,7 +134,7 @@ func (a *additions) addServer(set *starter.Set, n starter.Node) error {
 	return err
 }
 
-func (a *additions) addTo(set *starter.Set) error {
+func (a *additions) addTo(set *initfiles.Set) error {
 	if len(a.services) > 0 || a.defaultPool && !set.UsesPool(a.pools[0]) && set.ListsServers() {
 		a.pools = nil
 	}
@@ -152,7 +152,7 @@ func (a *additions) addTo(set *starter.Set) error {
 }
 
 // updateHosts writes each file atomically, and the configuration files last: a host that has one is complete.
-func updateHosts(dir string, hosts []starter.Host) error {
+func updateHosts(dir string, hosts []initfiles.Host) error {
 	for _, h := range hosts {
 		if err := os.MkdirAll(filepath.Join(dir, h.Dir), 0o700); err != nil {
 			return err
@@ -181,13 +181,13 @@ routes: [{pool: web}]
 `
 
 // explainAdditions lists the commands that put the written files into effect.
-func explainAdditions(w io.Writer, dir string, hosts []starter.Host, adviseSite bool) {
+func explainAdditions(w io.Writer, dir string, hosts []initfiles.Host, adviseSite bool) {
 	if len(hosts) == 0 {
 		_, _ = fmt.Fprintf(w, "unchanged: %s already has these hosts\n", dir)
 		return
 	}
 	_, _ = fmt.Fprintf(w, "Wrote files of %s to %s. If the cluster key has been replaced since, use the current one.\n\n",
-		plaintext.Plural(len(hosts), "host"), dir)
+		phrase.Plural(len(hosts), "host"), dir)
 	_, _ = fmt.Fprint(w, "Install the package on each new host, then copy the files and start the daemons as root:\n\n")
 	for _, h := range hosts {
 		var files []string

@@ -5,12 +5,12 @@ import (
 	"io"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/starter"
+	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // explainListings prints the commands that add real servers to services without a pool.
-func explainListings(w io.Writer, listings []starter.Listing) {
+func explainListings(w io.Writer, listings []initfiles.Listing) {
 	if len(listings) == 0 {
 		return
 	}
@@ -26,7 +26,7 @@ func explainListings(w io.Writer, listings []starter.Listing) {
 	}
 }
 
-func serverAddCommand(l starter.Listing) string {
+func serverAddCommand(l initfiles.Listing) string {
 	d := l.Server
 	options := fmt.Sprint("-w ", d.Weight)
 	if d.Upper > 0 {

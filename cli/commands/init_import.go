@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/cli/starter"
+	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/internal/conf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // imported reads the result of an import, which replaces the questions about VIPs and services.
@@ -25,7 +25,7 @@ func (f *initForm) imported() error {
 	if err != nil {
 		return err
 	}
-	f.out.Import, err = starter.ParseImport(name, content)
+	f.out.Import, err = initfiles.ParseImport(name, content)
 	if err != nil {
 		if kind := importer.Detect(strings.Split(string(content), "\n")); kind != "" {
 			return fmt.Errorf("%s is a file for %s: --from needs the output of drover import", name, kind)
@@ -51,7 +51,7 @@ func (f *initForm) importedServers() (err error) {
 	case slices.Equal(list, []string{"all"}):
 		list = known
 	}
-	f.out.Servers, err = starter.ParseNodes(list, "server")
+	f.out.Servers, err = initfiles.ParseNodes(list, "server")
 	if err != nil {
 		return fmt.Errorf("--servers: %w", err)
 	}
@@ -67,7 +67,7 @@ func (f *initForm) importedServers() (err error) {
 }
 
 // explainMajority describes the failure that keepalived survives, and a cluster by default does not.
-func explainMajority(w io.Writer, c *starter.Cluster) {
+func explainMajority(w io.Writer, c *initfiles.Cluster) {
 	if c.Import.FromVRRP() && !c.Priority && !c.Keep && len(c.Voters()) > 1 {
 		fmt.Fprintf(w, "keepalived serves without a majority, but these directors release the virtual IPs unless %d of the %d voters are up.\n"+
 			"With --without-majority keep, the active one continues (without_majority: keep): see docs/guarantees.md#without-a-majority.\n\n",
@@ -77,7 +77,7 @@ func explainMajority(w io.Writer, c *starter.Cluster) {
 
 // adoptionCommands returns commands that give a lifetime to the VIPs that may be the active host's only address in their subnet. They would
 // otherwise stay there after a failover. The commands do no harm to a VIP that the director already renews.
-func adoptionCommands(c *starter.Cluster) (out []string) {
+func adoptionCommands(c *initfiles.Cluster) (out []string) {
 	for _, v := range c.Import.Spec.VIPs {
 		if !v.Prefix.IsSingleIP() && !v.Prefix.Contains(c.Directors[0].Address) {
 			out = append(out, fmt.Sprintf("ip address change %s dev %s valid_lft 60 preferred_lft 0", v.Prefix, cmp.Or(v.Interface, c.Interface)))
@@ -87,10 +87,10 @@ func adoptionCommands(c *starter.Cluster) (out []string) {
 }
 
 // explainTakeover lists the commands that replace a running keepalived, and those that restore it.
-func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
+func explainTakeover(w io.Writer, dir string, c *initfiles.Cluster, hosts []initfiles.Host) {
 	var b strings.Builder
 	steps, active := 0, c.Directors[0]
-	step := func(text string, nodes []starter.Node, commands ...string) {
+	step := func(text string, nodes []initfiles.Node, commands ...string) {
 		if len(nodes) > 0 {
 			steps++
 			fmt.Fprintf(&b, "\n# %d. %s\n", steps, text)
@@ -103,13 +103,13 @@ func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starte
 	}
 	fmt.Fprintf(&b, "Wrote the files of %s to %s. All directors use the imported interfaces and scripts.\n"+
 		"These steps replace keepalived, which must be active on %s. Run them as root, and stop if one fails.\n",
-		plaintext.Plural(len(hosts), "host"), dir, active.Address)
+		phrase.Plural(len(hosts), "host"), dir, active.Address)
 	step("Install the package on each host, and copy its files.", c.Directors)
 	for _, h := range hosts {
 		b.WriteString(copyCommand(h, filepath.Join(dir, h.Dir, "*")) + "\n")
 	}
 	voters := c.Voters()[len(c.Directors):]
-	others := slices.DeleteFunc(slices.Clone(c.Servers), func(n starter.Node) bool { return slices.Contains(voters, n) })
+	others := slices.DeleteFunc(slices.Clone(c.Servers), func(n initfiles.Node) bool { return slices.Contains(voters, n) })
 	step("Start the agent that votes.", voters, "systemctl enable --now drover-realserver")
 	step("Stop keepalived on each standby. Until drover apply, the virtual IPs cannot fail over.", c.Directors[1:],
 		"systemctl disable --now keepalived")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/drover-lb/drover/cli/starter"
+	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
@@ -69,8 +69,8 @@ func (h *hostNetwork) subnetInterface(vip netip.Addr) string {
 
 // chooseInterfaces sets the interfaces of the VIPs unless c has one, and returns a warning if they may be wrong. The directors' addresses
 // do not decide, because they may be in a heartbeat network.
-func (h *hostNetwork) chooseInterfaces(c *starter.Cluster) (warning string) {
-	director := slices.IndexFunc(c.Directors, func(d starter.Node) bool { return h.addresses[d.Address] != "" })
+func (h *hostNetwork) chooseInterfaces(c *initfiles.Cluster) (warning string) {
+	director := slices.IndexFunc(c.Directors, func(d initfiles.Node) bool { return h.addresses[d.Address] != "" })
 	switch {
 	case director < 0 && c.Interface == "":
 		c.Interface = "eth0"
@@ -110,17 +110,17 @@ func (h *hostNetwork) chooseInterfaces(c *starter.Cluster) (warning string) {
 
 // addPrefixLengths gives each balanced IPv4 VIP the prefix length of its subnet, so that programs on the active director can use it. A
 // host that is not a director only knows that subnet if all directors are in it.
-func (h *hostNetwork) addPrefixLengths(c *starter.Cluster) {
+func (h *hostNetwork) addPrefixLengths(c *initfiles.Cluster) {
 	if c.Floating || c.Import != nil {
 		return
 	}
-	onDirector := slices.ContainsFunc(c.Directors, func(d starter.Node) bool { return h.addresses[d.Address] != "" })
+	onDirector := slices.ContainsFunc(c.Directors, func(d initfiles.Node) bool { return h.addresses[d.Address] != "" })
 	for _, vip := range c.VIPs {
 		if _, written := c.Bits[vip]; written || !vip.Is4() || h.subnetInterface(vip) == "" {
 			continue
 		}
 		subnet := h.routeTo(vip).to
-		allInside := !slices.ContainsFunc(c.Directors, func(d starter.Node) bool { return !subnet.Contains(d.Address) })
+		allInside := !slices.ContainsFunc(c.Directors, func(d initfiles.Node) bool { return !subnet.Contains(d.Address) })
 		if onDirector || allInside {
 			c.Bits[vip] = subnet.Bits()
 		}
@@ -128,7 +128,7 @@ func (h *hostNetwork) addPrefixLengths(c *starter.Cluster) {
 }
 
 // checkInterface returns a warning if the subnet of a VIP is not on the interface that the user has named.
-func (h *hostNetwork) checkInterface(c *starter.Cluster) string {
+func (h *hostNetwork) checkInterface(c *initfiles.Cluster) string {
 	for i, vip := range c.VIPs {
 		subnet, named := h.routeTo(vip), c.Interface
 		if c.Import != nil {

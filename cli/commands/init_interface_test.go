@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/cli/starter"
+	"github.com/drover-lb/drover/cli/initfiles"
 )
 
 func TestInitChoosesInterfaces(t *testing.T) {
@@ -42,9 +42,9 @@ func TestInitChoosesInterfaces(t *testing.T) {
 			warning: "subnet of 10.0.0.100 on lan, not on heartbeat"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			nodes := []starter.Node{{Name: "d1", Address: netip.MustParseAddr(tt.director)}}
-			c := &starter.Cluster{Interface: tt.option, Port: 80, Directors: nodes,
-				Servers: []starter.Node{{Name: "web1", Address: netip.MustParseAddr("10.0.0.11")}}}
+			nodes := []initfiles.Node{{Name: "d1", Address: netip.MustParseAddr(tt.director)}}
+			c := &initfiles.Cluster{Interface: tt.option, Port: 80, Directors: nodes,
+				Servers: []initfiles.Node{{Name: "web1", Address: netip.MustParseAddr("10.0.0.11")}}}
 			if err := c.ParseVIPs(strings.Fields(tt.vips)); err != nil {
 				t.Fatal(err)
 			}
@@ -80,7 +80,7 @@ func TestInitAddsPrefixLengths(t *testing.T) {
 		{vip: "fd00::100", director: "10.0.0.5"},
 		{vip: "10.0.0.100", director: "10.0.0.5", floating: true},
 	} {
-		c := &starter.Cluster{Floating: tt.floating, Directors: []starter.Node{{Address: netip.MustParseAddr(tt.director)}}}
+		c := &initfiles.Cluster{Floating: tt.floating, Directors: []initfiles.Node{{Address: netip.MustParseAddr(tt.director)}}}
 		if err := c.ParseVIPs([]string{tt.vip}); err != nil {
 			t.Fatal(err)
 		}
@@ -94,11 +94,11 @@ func TestInitAddsPrefixLengths(t *testing.T) {
 func TestInitChecksImportedInterfaces(t *testing.T) {
 	host := hostNetwork{routes: []hostRoute{{to: netip.MustParsePrefix("10.0.1.0/24"), link: "eth1"}}}
 	for link, want := range map[string]string{"eth1": "", "eth2": "on eth1, not on eth2"} {
-		imported, err := starter.ParseImport("site.yaml", []byte("services: []\nvips: [{address: 10.0.1.1, interface: "+link+"}]"))
+		imported, err := initfiles.ParseImport("site.yaml", []byte("services: []\nvips: [{address: 10.0.1.1, interface: "+link+"}]"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := host.checkInterface(&starter.Cluster{Interface: "eth0", Import: imported, VIPs: []netip.Addr{netip.MustParseAddr("10.0.1.1")}})
+		got := host.checkInterface(&initfiles.Cluster{Interface: "eth0", Import: imported, VIPs: []netip.Addr{netip.MustParseAddr("10.0.1.1")}})
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", link, got, want)
 		}

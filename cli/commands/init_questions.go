@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cli/starter"
+	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
@@ -19,12 +19,12 @@ var errNoInput = errors.New("standard input has no answer")
 type initForm struct {
 	c   *cli.Context
 	in  *bufio.Reader
-	out *starter.Cluster
+	out *initfiles.Cluster
 }
 
 // askForCluster reads the options and asks for missing ones, again after an invalid answer.
-func askForCluster(c *cli.Context) (*starter.Cluster, error) {
-	f := initForm{c: c, in: bufio.NewReader(c.App.Reader), out: &starter.Cluster{Interface: c.String("interface")}}
+func askForCluster(c *cli.Context) (*initfiles.Cluster, error) {
+	f := initForm{c: c, in: bufio.NewReader(c.App.Reader), out: &initfiles.Cluster{Interface: c.String("interface")}}
 	steps := []func() error{f.options, f.protocol, f.vips, f.directors, f.servers, f.thirdVote, f.trackedPort}
 	if c.IsSet("from") {
 		steps = []func() error{f.options, f.protocol, f.imported, f.directors, f.importedServers, f.thirdVote}
@@ -66,7 +66,7 @@ func (f *initForm) protocol() error {
 	f.out.Protocol = f.c.String("protocol")
 	switch {
 	case !f.c.IsSet("protocol"):
-	case f.out.Protocol != starter.TCP && f.out.Protocol != starter.UDP:
+	case f.out.Protocol != initfiles.TCP && f.out.Protocol != initfiles.UDP:
 		return fmt.Errorf("--protocol %s: must be tcp or udp", f.out.Protocol)
 	case f.c.IsSet("from"), f.c.Bool("floating"):
 		return errors.New("--protocol is for the service of a new site: remove it, or --from and --floating")
@@ -84,7 +84,7 @@ func (f *initForm) directors() error {
 		question = "Addresses of the directors, starting with the one that is active now"
 	}
 	return f.read("directors", question, func(list []string) (err error) {
-		f.out.Directors, err = starter.ParseNodes(list, "director")
+		f.out.Directors, err = initfiles.ParseNodes(list, "director")
 		return err
 	})
 }
@@ -97,7 +97,7 @@ func (f *initForm) servers() error {
 	err := f.read("servers", question, func(list []string) (err error) {
 		f.out.Servers = nil
 		if f.out.Floating = isNone(list); !f.out.Floating {
-			f.out.Servers, err = starter.ParseNodes(list, "web")
+			f.out.Servers, err = initfiles.ParseNodes(list, "web")
 		}
 		return err
 	})
@@ -119,7 +119,7 @@ func (f *initForm) thirdVote() error {
 			f.out.Priority = f.out.Priority || f.out.NeedsWitness()
 			return nil
 		}
-		f.out.Witnesses, err = starter.ParseNodes(list, "witness")
+		f.out.Witnesses, err = initfiles.ParseNodes(list, "witness")
 		return err
 	})
 	if errors.Is(err, errNoInput) {

@@ -9,14 +9,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // readInput reads a file, or the standard input if path is "-", and returns its name for messages. A signal ends the wait for a pipe.
 func readInput(c *cli.Context, path string, limit int) (name string, content []byte, err error) {
-	name, read := path, func() ([]byte, error) { return plaintext.ReadArgument(path, limit) }
+	name, read := path, func() ([]byte, error) { return textfile.ReadArgument(path, limit) }
 	if path == "-" {
-		name, read = "standard input", func() ([]byte, error) { return plaintext.ReadAll(c.App.Reader, "standard input", limit) }
+		name, read = "standard input", func() ([]byte, error) { return textfile.ReadAll(c.App.Reader, "standard input", limit) }
 	}
 	type result struct {
 		content []byte

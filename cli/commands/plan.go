@@ -21,7 +21,7 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -108,7 +108,7 @@ var (
 
 // specification reads a file that directors replicate, with one of the given keys. It returns nil for other files.
 func specification(path string, keys *regexp.Regexp) []byte {
-	content, err := plaintext.ReadFile(path, conf.MaxFileSize)
+	content, err := textfile.ReadFile(path, conf.MaxFileSize)
 	if err != nil || !keys.Match(content) || ofOneNode.Match(content) {
 		return nil
 	}

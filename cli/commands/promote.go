@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -83,11 +83,11 @@ func awaitStandby(c *cli.Context, d *api.Client, name string) error {
 		case waited >= wait && progress.AtRisk > 0 && !anyway:
 			return fmt.Errorf("%s was not promoted: it is incomplete (%s), so up to %s that no agent restores would break. "+
 				"Wait longer with --wait, or go ahead with --break-connections", name, progress.Text(),
-				plaintext.Plural(int(progress.AtRisk), "established connection"))
+				phrase.Plural(int(progress.AtRisk), "established connection"))
 		case waited >= wait:
 			risk := "UDP flows and persistent clients may change their server"
 			if progress.AtRisk > 0 {
-				risk = fmt.Sprintf("up to %s may break, and %s", plaintext.Plural(int(progress.AtRisk), "established connection"), risk)
+				risk = fmt.Sprintf("up to %s may break, and %s", phrase.Plural(int(progress.AtRisk), "established connection"), risk)
 			}
 			fmt.Fprintf(c.App.ErrWriter, "drover: promote: %s is incomplete (%s): %s\n", name, progress.Text(), risk)
 			return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 func rollbackCommand() *cli.Command {
@@ -57,7 +57,7 @@ func rollBack(ctx context.Context, d *api.Client, source string, q *admin.Revert
 
 // restoreContent restores the exact content of a version of a source.
 func restoreContent(ctx context.Context, d *api.Client, history string, q *admin.Revert) (*api.Changed, error) {
-	in := api.Change{Who: q.Who, What: plaintext.Line(q.What, replica.MaxWhat), IfVersion: q.IfVersion, Force: q.Force,
+	in := api.Change{Who: q.Who, What: phrase.Line(q.What, replica.MaxWhat), IfVersion: q.IfVersion, Force: q.Force,
 		DryRun: q.DryRun, AllowOutage: q.AllowOutage}
 	to := q.Version
 	if to == "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/net/http/httpguts"
 
-	importsite "github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/routetrace"
 	"github.com/drover-lb/drover/distributor/route"
@@ -99,7 +99,7 @@ func identifyClient(l *distconf.Listener, from netip.Addr, lines fieldLines) (ne
 		// Without client_header, --client can also stand for a client behind the proxy, so the fields are kept.
 		return from, slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 			name, _, _ := strings.Cut(line, ":")
-			return l.ClientHeader != "" && (strings.EqualFold(name, l.ClientHeader) || importsite.IsForwarded(name))
+			return l.ClientHeader != "" && (strings.EqualFold(name, l.ClientHeader) || proxymodel.IsForwarded(name))
 		})
 	}
 	final := false

@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 func init() {
@@ -113,6 +113,6 @@ func endsWithinLine(w io.Writer) bool {
 	if !ok {
 		return false
 	}
-	b, err := plaintext.ReadFile(fmt.Sprint("/proc/self/fd/", out.Fd()), plaintext.MaxFile) // out is not open for reading
+	b, err := textfile.ReadFile(fmt.Sprint("/proc/self/fd/", out.Fd()), textfile.MaxFile) // out is not open for reading
 	return err == nil && len(b) > 0 && b[len(b)-1] != '\n'
 }

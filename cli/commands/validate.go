@@ -23,7 +23,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/conf/kubeconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -201,8 +201,8 @@ func parseForDirectors(kind, name string, content []byte) (*spec.File, error) {
 }
 
 func parseSmallFile(kind, name string, content []byte) error {
-	if len(content) > plaintext.MaxFile {
-		return &plaintext.LimitError{Name: name, Limit: plaintext.MaxFile}
+	if len(content) > textfile.MaxFile {
+		return &textfile.LimitError{Name: name, Limit: textfile.MaxFile}
 	}
 	switch kind {
 	case kubernetesFile:
@@ -214,7 +214,7 @@ func parseSmallFile(kind, name string, content []byte) error {
 		}
 		return nil
 	}
-	text, _ := plaintext.Decode(content) // ParseUsers reports the lines that are not UTF-8
+	text, _ := textfile.Decode(content) // ParseUsers reports the lines that are not UTF-8
 	_, invalid := access.ParseUsers(name, string(text), false)
 	var errs []error
 	for _, err := range invalid[:min(len(invalid), conf.MaxErrors)] {

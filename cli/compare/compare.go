@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Options configures a comparison.
@@ -154,7 +154,7 @@ func (o *Options) fetch(ctx context.Context, c *http.Client, q Request) response
 	}
 	res, err := c.Do(r)
 	if err != nil {
-		return response{err: plaintext.RequestError(err).Error()}
+		return response{err: phrase.RequestError(err).Error()}
 	}
 	defer res.Body.Close() //nolint:errcheck // read only
 	out := response{status: res.StatusCode, header: res.Header}
@@ -164,7 +164,7 @@ func (o *Options) fetch(ctx context.Context, c *http.Client, q Request) response
 	sum, begin := sha256.New(), &bytes.Buffer{}
 	out.size, err = io.Copy(io.MultiWriter(sum, &limited{begin, 64 << 10}), io.LimitReader(res.Body, maxBody))
 	if err != nil {
-		out.err = "the body is truncated: " + plaintext.RequestError(err).Error()
+		out.err = "the body is truncated: " + phrase.RequestError(err).Error()
 	}
 	out.begin = begin.Bytes()
 	sum.Sum(out.sum[:0])

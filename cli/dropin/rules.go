@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // maxWord limits a word of a rule, in bytes. Longer words overflow the original's buffer.
@@ -75,9 +75,9 @@ func (r *Rules) unmark() {
 	if first, _ := r.r.Peek(2); string(first) != "\xff\xfe" && string(first) != "\xfe\xff" {
 		return
 	}
-	b, err := plaintext.ReadAll(r.r, "the text in UTF-16", maxBufferedRules)
+	b, err := textfile.ReadAll(r.r, "the text in UTF-16", maxBufferedRules)
 	if err == nil {
-		b, err = plaintext.Decode(b)
+		b, err = textfile.Decode(b)
 	}
 	r.r, r.broken = bufio.NewReader(bytes.NewReader(b)), err
 }

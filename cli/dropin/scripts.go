@@ -9,7 +9,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -51,12 +51,12 @@ const maxBufferedRules = 256 << 20
 // lines that start with # are ignored. It deletes nothing until it has read all rules. It ignores
 // its arguments.
 func RunRestore(_ []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	input, err := plaintext.ReadAll(stdin, "standard input", maxBufferedRules)
+	input, err := textfile.ReadAll(stdin, "standard input", maxBufferedRules)
 	if err != nil {
 		fmt.Fprintf(stderr, "failed to read rules: %v\n", err)
 		return statusFailed
 	}
-	input, _ = plaintext.Decode(input) // the rules reject invalid input
+	input, _ = textfile.Decode(input) // the rules reject invalid input
 	var rules []byte
 	for line := range bytes.Lines(input) {
 		if line[0] != '#' {

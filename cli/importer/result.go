@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -71,11 +71,11 @@ func (r *Result) Document(source string) ([]byte, Report) {
 	d := document{Result: r, source: source, placed: make(map[Note]bool)}
 	vips, services := d.vips(), d.services()
 	settings := r.withScripts(d.Director)
-	fmt.Fprintf(&d, "# Imported from %s.\n", plaintext.Line(source, 200))
+	fmt.Fprintf(&d, "# Imported from %s.\n", phrase.Line(source, 200))
 	if len(settings) > 0 {
 		d.WriteString("#\n# For each director's own file, /etc/drover/director.yaml:\n#\n")
 		for _, line := range settings {
-			fmt.Fprintf(&d, "#   %s\n", plaintext.Line(line, 10_000))
+			fmt.Fprintf(&d, "#   %s\n", phrase.Line(line, 10_000))
 		}
 	}
 	d.writeSummary()
@@ -99,7 +99,7 @@ func (d *document) writeSummary() {
 	}
 	d.WriteString("#     " + list("not_translated", len(lost)))
 	for _, n := range lost {
-		fmt.Fprintf(d, "#       - %q\n", plaintext.Line(fmt.Sprintf("%s: %s: %s", n.Place, n.What, n.Why), 1000))
+		fmt.Fprintf(d, "#       - %q\n", phrase.Line(fmt.Sprintf("%s: %s: %s", n.Place, n.What, n.Why), 1000))
 	}
 }
 
@@ -147,7 +147,7 @@ func (d *document) comments(prefix string, from Place, report Report) string {
 		if n.File != from.File {
 			place = n.Place.String()
 		}
-		fmt.Fprintf(&b, "%s%s\n", prefix, plaintext.Line(fmt.Sprintf("%s, %s: %s: %s", place, n.Outcome, n.What, n.Why), 1000))
+		fmt.Fprintf(&b, "%s%s\n", prefix, phrase.Line(fmt.Sprintf("%s, %s: %s: %s", place, n.Outcome, n.What, n.Why), 1000))
 	}
 	return b.String()
 }
@@ -170,7 +170,7 @@ func (d *document) rest() string {
 func (d *document) leaveOut(from Place, what, why string) string {
 	n := Note{Place: from, Outcome: NotTranslated, What: what, Why: "left out: " + why}
 	d.refused = append(d.refused, n)
-	return fmt.Sprintf("  # %s\n", plaintext.Line(fmt.Sprintf("%s: %s: %s", from, what, n.Why), 1000))
+	return fmt.Sprintf("  # %s\n", phrase.Line(fmt.Sprintf("%s: %s: %s", from, what, n.Why), 1000))
 }
 
 func (d *document) vips() string {
@@ -189,7 +189,7 @@ func (d *document) vips() string {
 			continue
 		}
 		if n == 0 || v.From != from {
-			text = fmt.Sprintf("  # %s\n%s%s", plaintext.Line(v.From.String(), 200), notes, text)
+			text = fmt.Sprintf("  # %s\n%s%s", phrase.Line(v.From.String(), 200), notes, text)
 		}
 		from = Place{v.From.File, v.From.Line + 1}
 		b.WriteString(text)
@@ -208,7 +208,7 @@ func (d *document) services() string {
 		for ; len(omitted) > 0 && omitted[0].Before <= before; omitted = omitted[1:] {
 			o := &omitted[0]
 			d.placed[Note{Place: o.From, Outcome: NotTranslated, What: o.Title, Why: o.Why}] = true
-			texts = append(texts, fmt.Sprintf("  # %s\n", plaintext.Line(fmt.Sprintf("%s: %s: left out: %s", o.From, o.Title, o.Why), 1000)))
+			texts = append(texts, fmt.Sprintf("  # %s\n", phrase.Line(fmt.Sprintf("%s: %s: left out: %s", o.From, o.Title, o.Why), 1000)))
 		}
 	}
 	for i := range d.Services {
@@ -239,7 +239,7 @@ func (d *document) services() string {
 // service writes a service, with the notes of each real server above it.
 func (d *document) service(s *Service) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "  # %s\n", plaintext.Line(fmt.Sprintf("%s: %s", s.From, s.Title), 1000))
+	fmt.Fprintf(&b, "  # %s\n", phrase.Line(fmt.Sprintf("%s: %s", s.From, s.Title), 1000))
 	lines := strings.SplitAfter(strings.TrimSuffix(string(s.Format()), "\n"), "\n")
 	first := len(lines) - len(s.RealServers) // the real servers are the last lines
 	servers := make([]string, len(s.RealServers))

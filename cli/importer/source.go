@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // MaxFile is the size limit of a source file, in bytes.
@@ -24,19 +24,19 @@ type Source struct {
 
 // ReadSource reads a text file with any line ends, in UTF-8, UTF-16 or an 8-bit character set.
 func ReadSource(r io.Reader, name string) (*Source, error) {
-	b, err := plaintext.ReadAll(r, name, MaxFile)
+	b, err := textfile.ReadAll(r, name, MaxFile)
 	if err != nil {
 		return nil, err
 	}
 	s := &Source{Name: name}
-	text, err := plaintext.Decode(b)
-	if wrong := (*plaintext.Error)(nil); errors.As(err, &wrong) {
+	text, err := textfile.Decode(b)
+	if wrong := (*textfile.Error)(nil); errors.As(err, &wrong) {
 		if !eightBit(b) {
 			return nil, fmt.Errorf("%s: %s", Place{name, wrong.Line}, wrong.Message)
 		}
 		s.foreign, text = true, latin1(bytes.TrimPrefix(b, []byte("\ufeff")))
 	}
-	lines := string(plaintext.Lines(text))
+	lines := string(textfile.Lines(text))
 	if !strings.Contains(lines, "\n") {
 		lines = strings.ReplaceAll(lines, "\r", "\n")
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cluster/echo"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -142,7 +142,7 @@ func summarizeServers(list []api.Server) string {
 		active += list[i].Counts.Active
 	}
 	return fmt.Sprintf("  %d real servers are in, with weight %d and %s in total: %s\n", len(list), weight,
-		plaintext.Plural(int(active), "active connection"), plaintext.List(names, maxNamed))
+		phrase.Plural(int(active), "active connection"), phrase.List(names, maxNamed))
 }
 
 // maxNamed limits the healthy real servers listed in a summary.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // maxRepeated is the number of services that are explained if a real server is in the same state in all of them, for the same reasons.
@@ -45,7 +45,7 @@ func omitRepeated(list []api.Service) (shown []api.Service, summary string) {
 	}
 	for _, c := range omitted {
 		summary += fmt.Sprintf("real server %s is likewise %s for %s; -o json lists all\n", c.server, c.state,
-			plaintext.Plural(counts[c]-maxRepeated, "more service"))
+			phrase.Plural(counts[c]-maxRepeated, "more service"))
 	}
 	return shown, summary
 }

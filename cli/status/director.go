@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/services"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Local is the part of a director's own status that is shown.
@@ -366,7 +366,7 @@ func printServers(t io.Writer, st *api.Cluster, most int, now time.Time) {
 				}
 			}
 			pool = cmp.Or(strings.Join(a.AllPools(), ","), "(static)")
-			weight, ready = fmt.Sprint(a.Weight), fmt.Sprintf("%d of %s", n, plaintext.Plural(len(a.VIPs), "VIP"))
+			weight, ready = fmt.Sprint(a.Weight), fmt.Sprintf("%d of %s", n, phrase.Plural(len(a.VIPs), "VIP"))
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.State, output.Ago(now.Sub(m.Since)), pool, weight, ready, cmp.Or(outBecause(m), "-"))
 	}
@@ -403,5 +403,5 @@ func joined(list []netip.Addr) string {
 		out[i] = a.String()
 	}
 	const maxListed = 8 // the longest cell sets the width of its column
-	return plaintext.List(out, maxListed)
+	return phrase.List(out, maxListed)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Host is the state of the daemons on a host without a director.
@@ -167,7 +167,7 @@ func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p outp
 	if s.Pool != "" {
 		name += ", pool " + strings.Join(s.AllPools(), ",")
 	}
-	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, plaintext.Plural(len(s.VIPs), "VIP"), paintVerdict(p, result))
+	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, phrase.Plural(len(s.VIPs), "VIP"), paintVerdict(p, result))
 	printProblems(w, result, true)
 	if len(s.VIPs) > 0 {
 		t := output.Table{}
@@ -209,7 +209,7 @@ func printDistributor(w io.Writer, d *api.Distributor, v *Director) error {
 		requests += r.Requests
 		failed += r.Codes["5xx"]
 	}
-	fmt.Fprintf(w, "distributor: %s, %s (%d failed); %s\n", v.Result.Counts, plaintext.Plural(int(requests), "request"), failed,
+	fmt.Fprintf(w, "distributor: %s, %s (%d failed); %s\n", v.Result.Counts, phrase.Plural(int(requests), "request"), failed,
 		paintVerdict(v.Paint, &v.Result))
 	printProblems(w, &v.Result, v.Wide)
 	if len(v.Services.Services) > 0 {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/output"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // maxDrainedNames limits the drained real servers that the status names for a pool of distributors.
@@ -20,7 +20,7 @@ func (v *Director) printIncidents(w io.Writer) error {
 	list := v.Cluster.Incidents
 	if !v.Wide {
 		if v.Result.State == api.Healthy && slices.ContainsFunc(list, func(in api.Incident) bool { return len(in.Delivered) > 0 }) {
-			fmt.Fprintf(w, "the pager still has %s%s\n", plaintext.Plural(len(list), "open incident"), seeWide)
+			fmt.Fprintf(w, "the pager still has %s%s\n", phrase.Plural(len(list), "open incident"), seeWide)
 		}
 		return nil
 	}
@@ -56,7 +56,7 @@ func (v *Director) printDrainedInPools(w io.Writer) {
 		}
 		shown++
 		if shown <= most {
-			fmt.Fprintf(w, "drained in pool %s: %s\n", pool.Name, plaintext.List(names, maxDrainedNames))
+			fmt.Fprintf(w, "drained in pool %s: %s\n", pool.Name, phrase.List(names, maxDrainedNames))
 		}
 	}
 	printOmitted(w, shown-most, "pool")

@@ -10,7 +10,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // More ends a status that is longer than the screen.
@@ -59,7 +59,7 @@ func printProblems(w io.Writer, v *api.Verdict, wide bool) {
 		advised[advice] = true
 	}
 	if omitted > 0 {
-		fmt.Fprintf(w, "... and %s%s\n", plaintext.Plural(omitted, "more problem"), seeWide)
+		fmt.Fprintf(w, "... and %s%s\n", phrase.Plural(omitted, "more problem"), seeWide)
 	}
 }
 
@@ -96,6 +96,6 @@ func selectProblems(all []api.Problem, most limits) (shown []*api.Problem, omitt
 // printOmitted reports how many rows a table lacks.
 func printOmitted(w io.Writer, n int, noun string) {
 	if n > 0 {
-		fmt.Fprintf(w, "... and %s%s\n", plaintext.Plural(n, "more "+noun), seeWide)
+		fmt.Fprintf(w, "... and %s%s\n", phrase.Plural(n, "more "+noun), seeWide)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/services"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // maxBriefRows limits the lines for the services and real servers of a healthy site.
@@ -55,7 +55,7 @@ func (v *Director) printAffected(w io.Writer, rows int) error {
 	}
 	err := services.Print(w, &api.Services{Services: shown}, v.Wide, v.Paint, v.Now)
 	if more := affected.Count - len(shown); more > 0 {
-		fmt.Fprintf(w, "... and %s with problems%s\n", plaintext.Plural(more, "more service"), seeWide)
+		fmt.Fprintf(w, "... and %s with problems%s\n", phrase.Plural(more, "more service"), seeWide)
 	} else if omitted > 0 {
 		printOmitted(w, omitted, "real server")
 	} else {

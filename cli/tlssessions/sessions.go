@@ -15,7 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/internal/conf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -37,7 +37,7 @@ type Visitor struct{ Address, Name, Header string }
 
 // ResumeSaved resumes the sessions in a file.
 func (v *Visitor) ResumeSaved(c *cli.Context, path string) error {
-	b, err := plaintext.ReadArgument(path, conf.MaxFileSize)
+	b, err := textfile.ReadArgument(path, conf.MaxFileSize)
 	if err != nil {
 		return cli.Exit(err, 2)
 	}

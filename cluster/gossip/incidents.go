@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -92,7 +92,7 @@ func (r Incidents) Fit() Incidents {
 	}
 	if Size(r) > maxIncidentBytes {
 		for i := range r.List {
-			r.List[i].Text = plaintext.Clip(r.List[i].Text, shortText)
+			r.List[i].Text = phrase.Clip(r.List[i].Text, shortText)
 		}
 	}
 	if Size(r.Planned) > maxIncidentBytes/4 {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const (
@@ -160,7 +160,7 @@ func (d Director) Fit() *Director {
 
 // clipErrors truncates the messages that can list VIPs or services. It copies the maps and the Routing that contain them.
 func (d *Director) clipErrors() {
-	clip := func(s string) string { return plaintext.Clip(s, maxErrorBytes) }
+	clip := func(s string) string { return phrase.Clip(s, maxErrorBytes) }
 	d.Spec.Error, d.TableError = clip(d.Spec.Error), clip(d.TableError)
 	unfit, ineligible := make(map[string]string), make(map[string]Ineligibility)
 	for group, text := range d.Unfit {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 // maxAlone limits a permission to serve without a majority, so that a forgotten one ends.
@@ -35,7 +35,7 @@ func (d *Director) PromoteAlone(ctx context.Context, group string, duration time
 			skipped = append(skipped, fmt.Sprintf("group %s: %v", groups[i], err))
 			continue
 		}
-		d.events.add(slog.LevelInfo, sink.Handover, "group %s: this director may serve without a majority for %s, by %s", groups[i], duration, by)
+		d.events.add(slog.LevelInfo, notifyconf.Handover, "group %s: this director may serve without a majority for %s, by %s", groups[i], duration, by)
 		if err := d.awaitVIPs(ctx, groups[i]); err != nil {
 			return nil, err
 		}

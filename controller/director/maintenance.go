@@ -13,7 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -38,7 +38,7 @@ func readMaintenance(o *clusterconf.Options, dataDir string, events events) *mai
 	m := &maintenance{path: filepath.Join(dataDir, maintenanceFile)}
 	if _, err := os.Stat(m.path); err == nil {
 		m.persists.Store(true)
-		events.add(slog.LevelInfo, sink.Maintenance, "maintenance is still on, until drover maintenance off")
+		events.add(slog.LevelInfo, notifyconf.Maintenance, "maintenance is still on, until drover maintenance off")
 	}
 	return m
 }

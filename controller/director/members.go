@@ -13,16 +13,16 @@ import (
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/director/internal/roster"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/controller/director/internal/poolmembers"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 // Members tracks the real servers that have joined pools automatically. Their agents announce them.
 type Members struct {
 	node     *cluster.Node
 	events   events
-	memory   *roster.Memory // nil on a standalone director
-	reaper   *roster.Reaper
+	memory   *poolmembers.Memory // nil on a standalone director
+	reaper   *poolmembers.Reaper
 	repaired repairs // used only by the goroutine that calls update
 
 	mu       sync.Mutex // guards what follows
@@ -130,7 +130,7 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 			continue
 		}
 		for _, x := range m.repaired.unreported(r.Node, a.Repairs) {
-			m.events(Event{Level: slog.LevelWarn, Kind: sink.Health, Server: r.Node, Text: fmt.Sprintf("%s: %s", r.Node, x.What)})
+			m.events(Event{Level: slog.LevelWarn, Kind: notifyconf.Health, Server: r.Node, Text: fmt.Sprintf("%s: %s", r.Node, x.What)})
 		}
 		if a.Draining {
 			draining = append(draining, r.Node)

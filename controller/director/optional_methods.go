@@ -7,7 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/conntable"
-	"github.com/drover-lb/drover/controller/director/internal/recall"
+	"github.com/drover-lb/drover/controller/director/internal/connrecovery"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/vipbatch"
@@ -23,7 +23,7 @@ var (
 		FollowsBusyHolder() bool
 		Lacks() bool
 		Restore([]netip.Addr)
-	} = (*recall.Recall)(nil)
+	} = (*connrecovery.Recall)(nil)
 )
 
 // PreferLocalRoute calls [kernel.Kernel.PreferLocalRoute] if the wrapped kernel has it.

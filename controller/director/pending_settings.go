@@ -7,7 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 // reportPending reports the keys of a reloaded file that take effect at the next start.
@@ -20,7 +20,7 @@ func (d *Director) reportPending(f *spec.File) {
 		keys = append(keys, "director.check_mark")
 	}
 	if len(keys) > 0 {
-		d.events.add(slog.LevelWarn, sink.Reload, "changes to these keys take effect at the next start: %s", strings.Join(keys, ", "))
+		d.events.add(slog.LevelWarn, notifyconf.Reload, "changes to these keys take effect at the next start: %s", strings.Join(keys, ", "))
 	}
 	if err := gossip.ReportPending(d.Node, keys, "run drover restart on "+d.Settings.Name); err != nil {
 		d.log.Warn("failed to report the changes that need a restart", "error", err)

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/controller/director/internal/recall"
+	"github.com/drover-lb/drover/controller/director/internal/connrecovery"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 
 // reclaiming returns announce for mode priority. There, an announcement can attract connections that another director has accepted, even
 // if this one has never seen it active, so they must not be reset. The result does not block.
-func reclaiming(r *recall.Recall, t recall.Table, announce func(...netip.Addr)) func(...netip.Addr) {
+func reclaiming(r *connrecovery.Recall, t connrecovery.Table, announce func(...netip.Addr)) func(...netip.Addr) {
 	return func(vips ...netip.Addr) {
 		r.Interrupted()
 		go func() {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/director/internal/recall"
+	"github.com/drover-lb/drover/controller/director/internal/connrecovery"
 )
 
 // Each conflicting claim is followed by an announcement, and two hosts that keep claiming an address do not flood the network.
@@ -59,7 +59,7 @@ func TestReannounce(t *testing.T) {
 
 // slowFence takes a moment to suppress resets.
 type slowFence struct {
-	recall.Table
+	connrecovery.Table
 	steps chan string
 }
 
@@ -70,7 +70,7 @@ func (f slowFence) SuppressResets(group string) {
 
 func TestResetsAreSuppressedBeforeAVIPIsReclaimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := recall.New(recall.Options{Sync: true, Directors: func() map[string]gossip.Director { return nil }})
+		r := connrecovery.New(connrecovery.Options{Sync: true, Directors: func() map[string]gossip.Director { return nil }})
 		r.SetRole("blue", true, 1)
 		fence := slowFence{steps: make(chan string)}
 		reclaiming(r, fence, func(...netip.Addr) { fence.steps <- "announce" })(netip.MustParseAddr("192.0.2.1"))

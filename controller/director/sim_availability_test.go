@@ -12,11 +12,11 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/director/internal/alone"
+	"github.com/drover-lb/drover/controller/director/internal/nomajority"
 )
 
 // proberOf returns the probes of a host, which pass all partitions.
-func (w *world) proberOf(name string) alone.Prober {
+func (w *world) proberOf(name string) nomajority.Prober {
 	return func(_ context.Context, claims []arp.Claim, window time.Duration) (*arp.Claim, error) {
 		time.Sleep(window)
 		for _, c := range claims {

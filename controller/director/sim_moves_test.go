@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/controller/director/internal/custody"
+	"github.com/drover-lb/drover/controller/director/internal/vipguard"
 )
 
 // A VIP that becomes anycast is not served that way while its holder has not learned of the change.
@@ -230,7 +230,7 @@ func TestKilledBeforePlacementsAreStored(t *testing.T) {
 		w.partition("d2", "d1", "w1")
 		w.boot("d2")
 		time.Sleep(time.Second)
-		path, err := filepath.Rel(w.host("d2").disk, filepath.Join(w.director("d2").store.Dir(), custody.PlacementsFile))
+		path, err := filepath.Rel(w.host("d2").disk, filepath.Join(w.director("d2").store.Dir(), vipguard.PlacementsFile))
 		w.must(err)
 		before, err := os.ReadFile(filepath.Join(w.host("d2").disk, path))
 		w.must(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/controller/director/internal/store"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 const (
@@ -214,5 +214,5 @@ func (p *preference) request(ctx context.Context, holder string, theirs gossip.T
 	if modules := theirs.Modules[p.group]; len(modules) > 0 {
 		why = "kernel lacks " + strings.Join(modules, ", ")
 	}
-	p.events.add(slog.LevelInfo, sink.Tracker, "group %s: requesting a handover from %s, whose %s", p.group, holder, why)
+	p.events.add(slog.LevelInfo, notifyconf.Tracker, "group %s: requesting a handover from %s, whose %s", p.group, holder, why)
 }

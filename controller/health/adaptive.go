@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/adapt"
+	"github.com/drover-lb/drover/controller/loadweights"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -42,15 +42,15 @@ func (e *Engine) SetLoad(addr netip.Addr, value float64, now time.Time, every ti
 }
 
 // Adapted has the state of the real servers of services with load-based weights. It is immutable.
-type Adapted map[ipvs.Key]map[ipvs.DestKey]adapt.State
+type Adapted map[ipvs.Key]map[ipvs.DestKey]loadweights.State
 
 // Adapted returns the state that results from the loads, updated once per second.
 func (e *Engine) Adapted() Adapted { return *e.adapted.Load() }
 
 // adaptive has the load-based weights of a service; loads is nil if they are disabled.
 type adaptive struct {
-	loads    *adapt.Pool[ipvs.DestKey]
-	options  adapt.Options
+	loads    *loadweights.Pool[ipvs.DestKey]
+	options  loadweights.Options
 	large    uint32                   // minimum for weights
 	reported map[ipvs.DestKey]float64 // last reported factors
 	silent   map[ipvs.DestKey]bool    // servers that were reported as having no load measurements
@@ -65,7 +65,7 @@ func (a *adaptive) set(s *spec.Service) {
 		return
 	}
 	if a.loads == nil {
-		a.loads = &adapt.Pool[ipvs.DestKey]{}
+		a.loads = &loadweights.Pool[ipvs.DestKey]{}
 		a.reported, a.silent = make(map[ipvs.DestKey]float64), make(map[ipvs.DestKey]bool)
 	}
 	if max(len(a.reported), len(a.silent)) > len(s.RealServers) {
@@ -80,7 +80,7 @@ func (a *adaptive) set(s *spec.Service) {
 		a.steps = make(map[ipvs.DestKey]float64)
 	}
 	percent := func(n int) float64 { return float64(n) / 100 }
-	a.options = adapt.Options{Min: percent(x.Min), Max: percent(x.Max), DeadBand: percent(x.DeadBand), Smoothing: x.Smoothing,
+	a.options = loadweights.Options{Min: percent(x.Min), Max: percent(x.Max), DeadBand: percent(x.DeadBand), Smoothing: x.Smoothing,
 		Up: percent(x.Up), Down: percent(x.Down), Stale: x.Stale}
 	a.large = 100
 	switch s.Scheduler {
@@ -157,7 +157,7 @@ func perMille(factor float64) int {
 	return 0
 }
 
-// adapt updates the load-based weights, each [adapt.Every]. A standby director averages the loads, so that it can take over immediately, but
+// adapt updates the load-based weights, each [loadweights.Every]. A standby director averages the loads, so that it can take over immediately, but
 // uses the factors of the active director.
 func (e *Engine) adapt(now time.Time) {
 	switch {
@@ -170,7 +170,7 @@ func (e *Engine) adapt(now time.Time) {
 	case e.adapting.IsZero():
 		e.adapting = now // wait for the first loads
 		return
-	case now.Sub(e.adapting) < adapt.Every:
+	case now.Sub(e.adapting) < loadweights.Every:
 		return
 	}
 	dt := now.Sub(e.adapting)
@@ -182,10 +182,10 @@ func (e *Engine) adapt(now time.Time) {
 		if svc.loads == nil {
 			continue
 		}
-		inputs := make([]adapt.Input[ipvs.DestKey], len(svc.inputs))
+		inputs := make([]loadweights.Input[ipvs.DestKey], len(svc.inputs))
 		for j := range svc.inputs {
 			d := &svc.spec.RealServers[j]
-			in := adapt.Input[ipvs.DestKey]{Key: d.DestKey, Age: -1}
+			in := loadweights.Input[ipvs.DestKey]{Key: d.DestKey, Age: -1}
 			if v := view.of(k, d.DestKey); v.State == Up {
 				in.Weight, in.Hold = float64(svc.inputs[j].Weight), !v.Memory.Ramp.IsZero()
 				if svc.inputs[j].Key != d.DestKey { // not evaluated yet
@@ -202,7 +202,7 @@ func (e *Engine) adapt(now time.Time) {
 		} else if svc.loads.Step(&svc.options, inputs, dt) {
 			e.dirty[k] = true
 		}
-		states := make(map[ipvs.DestKey]adapt.State, len(inputs))
+		states := make(map[ipvs.DestKey]loadweights.State, len(inputs))
 		for j := range inputs {
 			states[inputs[j].Key] = svc.loads.State(inputs[j].Key)
 		}
@@ -230,7 +230,7 @@ func (e *Engine) takeLoads(now time.Time) map[netip.Addr]load {
 }
 
 // reportAdapted reports large changes.
-func (e *Engine) reportAdapted(svc *service, states map[ipvs.DestKey]adapt.State) {
+func (e *Engine) reportAdapted(svc *service, states map[ipvs.DestKey]loadweights.State) {
 	for j := range svc.spec.RealServers {
 		d := &svc.spec.RealServers[j]
 		x := states[d.DestKey]
@@ -238,7 +238,7 @@ func (e *Engine) reportAdapted(svc *service, states map[ipvs.DestKey]adapt.State
 		if !ok {
 			before = 1
 		}
-		silent := x.Why == adapt.Stale
+		silent := x.Why == loadweights.Stale
 		switch {
 		case silent && !svc.silent[d.DestKey]:
 			e.opts.Event(Event{Service: svc.spec.Name, Server: d.Name, Weight: true, Text: "no longer reports its load: its weight returns to the configured value"})
@@ -253,27 +253,27 @@ func (e *Engine) reportAdapted(svc *service, states map[ipvs.DestKey]adapt.State
 }
 
 // Adaption describes the effect of a load.
-func Adaption(x adapt.State) string {
+func Adaption(x loadweights.State) string {
 	weight := fmt.Sprintf("adaptive weight, %.0f%% of the configured weight", x.Factor*100)
 	loads := fmt.Sprintf("load %.2f, mean of all %.2f", x.Load, x.Mean)
 	switch x.Why {
-	case adapt.Even:
+	case loadweights.Even:
 		return weight + ": " + loads + ", balanced"
-	case adapt.Lowering:
+	case loadweights.Lowering:
 		return weight + " and decreasing: " + loads
-	case adapt.Raising:
+	case loadweights.Raising:
 		return weight + " and increasing: " + loads
-	case adapt.AtMin:
+	case loadweights.AtMin:
 		return weight + ", the minimum: " + loads
-	case adapt.AtMax:
+	case loadweights.AtMax:
 		return weight + ", the maximum: " + loads
-	case adapt.Stale:
+	case loadweights.Stale:
 		return weight + ": its agent no longer reports the load"
-	case adapt.Alone:
+	case loadweights.Alone:
 		return weight + fmt.Sprintf(": load %.2f, without another server to compare it with", x.Load)
-	case adapt.Held:
+	case loadweights.Held:
 		return weight + fmt.Sprintf(": load %.2f, which is ignored while the server receives no connections or is in slow start", x.Load)
-	case adapt.Unknown:
+	case loadweights.Unknown:
 	}
 	return weight + ": its agent has not reported the load yet"
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/adapt"
+	"github.com/drover-lb/drover/controller/loadweights"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
@@ -308,7 +308,7 @@ func (e *Engine) Run(ctx context.Context) error {
 			wait = min(wait, time.Until(e.next))
 		}
 		if !e.adapting.IsZero() {
-			wait = min(wait, time.Until(e.adapting.Add(adapt.Every)))
+			wait = min(wait, time.Until(e.adapting.Add(loadweights.Every)))
 		}
 		e.await(ctx, &running, timer, max(wait, 0))
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // maxNamed limits the objects that one phrase of a summary names.
@@ -64,7 +64,7 @@ type phrases []string
 // add adds a phrase about objects, if there are any.
 func (p *phrases) add(verb string, objects []string) {
 	if len(objects) > 0 {
-		*p = append(*p, verb+" "+plaintext.List(objects, maxNamed))
+		*p = append(*p, verb+" "+phrase.List(objects, maxNamed))
 	}
 }
 

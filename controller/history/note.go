@@ -7,11 +7,11 @@ import (
 
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cluster/replica"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // A stored change has one text, which directors of earlier releases print as it is. Invisible characters therefore separate the parts of a
-// note. [plaintext.Line] removes them from the texts of users.
+// note. [phrase.Line] removes them from the texts of users.
 const (
 	messageMark = "\u2063"
 	drainMark   = "\u2064"
@@ -49,9 +49,9 @@ func (n Note) Encode() string {
 
 // shorten returns s as one line of at most so many bytes, with an ellipsis if it was longer.
 func shorten(s string, most int) string {
-	s = plaintext.Line(s, most+len("\U0010ffff"))
+	s = phrase.Line(s, most+len("\U0010ffff"))
 	if len(s) > most {
-		return plaintext.Clip(s, most-len("...")) + "..."
+		return phrase.Clip(s, most-len("...")) + "..."
 	}
 	return s
 }

@@ -31,7 +31,7 @@ import (
 	"github.com/drover-lb/drover/controller/server/timeouts"
 	"github.com/drover-lb/drover/controller/shortcut"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/host/sysctl"
@@ -294,6 +294,6 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 // a real server that responds to ARP requests by mistake.
 func (d *wiring) reportUsedVIPs(ctx context.Context, f *spec.File) {
 	for a, who := range configcheck.AddressesInUse(ctx, configcheck.Claims(f)) {
-		d.events.Add(slog.LevelError, sink.Conflict, "%s is a VIP of this director, and is %s", a, who)
+		d.events.Add(slog.LevelError, notifyconf.Conflict, "%s is a VIP of this director, and is %s", a, who)
 	}
 }

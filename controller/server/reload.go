@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/controller/server/configcheck"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 // reloader applies the file after a change.
@@ -69,5 +69,5 @@ func (r *reloader) reload(ctx context.Context, why string) {
 
 // reject adds an event for a file that is rejected.
 func (r *reloader) reject(why string, err error) {
-	r.events.Add(slog.LevelError, sink.Reload, "configuration rejected (%s), the previous one stays in effect: %s", why, strings.ReplaceAll(err.Error(), "\n", "; "))
+	r.events.Add(slog.LevelError, notifyconf.Reload, "configuration rejected (%s), the previous one stays in effect: %s", why, strings.ReplaceAll(err.Error(), "\n", "; "))
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 )
 
@@ -21,7 +21,7 @@ func (d *wiring) newRoleHooks(ctx context.Context) *rolehook.Runner {
 		},
 		Environment: d.hookEnvironment(),
 		Report: func(level slog.Level, group, text string) {
-			d.events.Put(notify.Event{Level: level, Kind: sink.RoleHook, Group: group, Text: text}, true)
+			d.events.Put(notify.Event{Level: level, Kind: notifyconf.RoleHook, Group: group, Text: text}, true)
 		},
 	})
 }

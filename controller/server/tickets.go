@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/cluster/tickets"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/pager/events"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 )
 
@@ -29,9 +29,9 @@ func newTickets(d *director.Director, ev *events.Log, log *slog.Logger) *keyshar
 			return f.Spec.TicketPolicy(pool)
 		},
 		Event: func(level slog.Level, server, text string) {
-			kind := sink.Keys
+			kind := notifyconf.Keys
 			if server != "" {
-				kind = sink.Health
+				kind = notifyconf.Health
 			}
 			ev.Put(notify.Event{Level: level, Kind: kind, Server: server, Text: text}, true)
 		},

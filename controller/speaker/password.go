@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const maxPassword = 80 // bytes, TCP_MD5SIG_MAXKEYLEN
@@ -23,7 +23,7 @@ func (known passwords) of(p *bgpconf.Peer) (password string, keep bool, err erro
 		delete(known, p.Address)
 		return "", false, nil
 	}
-	if last, read := known[p.Address]; read && plaintext.BeingWritten(p.PasswordFile) {
+	if last, read := known[p.Address]; read && textfile.BeingWritten(p.PasswordFile) {
 		return last, false, nil
 	}
 	if password, err = readPassword(p.PasswordFile); err == nil {
@@ -45,11 +45,11 @@ func (known passwords) forget(o *bgpconf.Options) {
 
 // readPassword reads a password file, which must have a single line.
 func readPassword(path string) (string, error) {
-	b, err := plaintext.ReadFile(path, plaintext.MaxFile)
+	b, err := textfile.ReadFile(path, textfile.MaxFile)
 	if err != nil {
 		return "", err
 	}
-	if b, err = plaintext.Decode(b); err != nil {
+	if b, err = textfile.Decode(b); err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	s := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")

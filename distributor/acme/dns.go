@@ -10,9 +10,9 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/drover-lb/drover/internal/certfile"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 const (
@@ -53,7 +53,7 @@ func changeRecord(ctx context.Context, d *distconf.DNSUpdate, record, value stri
 var bindSecret = regexp.MustCompile(`secret\s+"([^"]*)"`)
 
 func readTSIG(path string) (string, error) {
-	b, err := plaintext.ReadPEM(path) // in any encoding
+	b, err := certfile.ReadPEM(path) // in any encoding
 	if err != nil {
 		return "", err
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/host/atomicfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -26,7 +26,7 @@ var errCorrupt = errors.New("is damaged")
 
 // load reads the state from a file, which only its owner may be able to read.
 func load(path string) (State, error) {
-	b, err := plaintext.ReadSecret(path, maxStorage)
+	b, err := textfile.ReadSecret(path, maxStorage)
 	if errors.Is(err, fs.ErrNotExist) {
 		return State{}, nil
 	}
@@ -65,7 +65,7 @@ func (s State) prune(wanted []string, now time.Time) {
 // read merges the file into the state. If it returns an error, the file must not be replaced, because it may have valid keys. mu is held.
 func (m *Manager) read() error {
 	path := m.o.File
-	if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() && st.Mode()&0o022 == 0 && plaintext.CheckSecret(path) != nil {
+	if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() && st.Mode()&0o022 == 0 && textfile.CheckSecret(path) != nil {
 		if os.Chmod(path, 0o600) == nil { // as after a restore from a backup
 			m.o.Log.Warn("other users could read the stored private keys; the mode is now 0600", "path", path)
 		}

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // The first line of a user applies, and line endings do not matter.
@@ -21,7 +21,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		text, _ := plaintext.Decode(content)
+		text, _ := textfile.Decode(content)
 		text = append([]byte("\n"), text...) // invalid UTF-16 must not become valid by repetition
 		twice, err := Parse(bytes.ReplaceAll(bytes.Repeat(text, 2), []byte("\n"), []byte("\r\n")))
 		if err != nil || twice.Len() != users.Len() {

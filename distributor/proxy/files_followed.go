@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/certfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // followed is the parsed content of one or more files. If a change is invalid, the last valid content stays in effect. Only one goroutine
@@ -44,7 +44,7 @@ func follow[T any](all map[string]*followed[T], path string, parse func([]byte) 
 		return nil
 	}
 	all[path], err = followFiles(func() (v T, err error) {
-		b, err := plaintext.ReadFile(path, plaintext.MaxFile)
+		b, err := textfile.ReadFile(path, textfile.MaxFile)
 		if err != nil {
 			return v, err
 		}
@@ -59,7 +59,7 @@ func follow[T any](all map[string]*followed[T], path string, parse func([]byte) 
 // reread reads the files again if they have changed, and reports whether there is new content.
 func (x *followed[T]) reread(log *slog.Logger) bool {
 	now := stampsOf(x.paths)
-	if slices.Equal(now, x.stamps) && x.failed == "" || slices.ContainsFunc(x.paths, plaintext.BeingWritten) {
+	if slices.Equal(now, x.stamps) && x.failed == "" || slices.ContainsFunc(x.paths, textfile.BeingWritten) {
 		return false
 	}
 	v, err := x.read()

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/drover-lb/drover/distributor/internal/secretfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // followPage adds an error page to all, unless it is there already. It rejects secret files: an admin could otherwise fetch a key
@@ -14,7 +14,7 @@ func followPage(all map[string]*followed[string], path string, secret secretfile
 		return nil
 	}
 	all[path], err = followFiles(func() (string, error) {
-		b, file, err := plaintext.ReadFileInfo(path, plaintext.MaxFile)
+		b, file, err := textfile.ReadFileInfo(path, textfile.MaxFile)
 		if err != nil {
 			return "", err
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // CheckElsewhere is like [Check], but for a host where files of the configuration may be missing or unreadable. It returns those files; all
@@ -17,7 +17,7 @@ func CheckElsewhere(f *distconf.File) (missing []string, err error) {
 		if path == "" {
 			return false
 		}
-		file, err := plaintext.Open(path)
+		file, err := textfile.Open(path)
 		if err == nil {
 			file.Close() //nolint:errcheck // not read
 		}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // ticketKeySize is the size of a key in bytes, as in the key files of nginx and HAProxy.
@@ -51,7 +51,7 @@ func (k *ticketKeys) set(raw []byte) error {
 // from reads the key file that f names, if any. If the source of the keys has changed, it starts with random keys.
 func (k *ticketKeys) from(f *distconf.File) error {
 	if path := f.TicketKeyFile; path != "" {
-		b, err := plaintext.ReadFile(path, plaintext.MaxFile)
+		b, err := textfile.ReadFile(path, textfile.MaxFile)
 		if err != nil {
 			return fmt.Errorf("session_tickets: %w", err)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/health/outcome"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -143,9 +143,9 @@ func (w *Watcher) anyWorks(pool string, servers []string) bool {
 }
 
 func routesFail(routes, servers []string, pool string) string {
-	text := "clients of route " + plaintext.List(routes, maxNames) + " fail"
+	text := "clients of route " + phrase.List(routes, maxNames) + " fail"
 	if len(servers) > 0 {
-		text += " at " + plaintext.List(servers, maxNames) + " of pool " + pool
+		text += " at " + phrase.List(servers, maxNames) + " of pool " + pool
 	}
 	return text
 }

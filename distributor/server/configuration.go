@@ -26,7 +26,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -257,7 +257,7 @@ func (s *site) learn(ctx context.Context) {
 				if x.OtherRole {
 					d.Out[p.Name+"/"+x.Name] = verdict.OtherRoleInPool
 				} else if x.Reason != "" && len(d.Failures) < gossip.MaxFailures {
-					d.Failures[p.Name+"/"+x.Name] = plaintext.Line(x.Reason, gossip.MaxFailureBytes)
+					d.Failures[p.Name+"/"+x.Name] = phrase.Line(x.Reason, gossip.MaxFailureBytes)
 				}
 			}
 			if x.SessionsUntil.After(d.Sessions[x.Name]) {

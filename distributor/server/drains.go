@@ -24,7 +24,8 @@ import (
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // maxMessage limits the message of a drain in its event, in bytes.
@@ -117,7 +118,7 @@ func (s *site) loadDrains() {
 		return
 	}
 	var list drainList
-	b, err := plaintext.ReadFile(s.drainsFile(), api.MaxBody)
+	b, err := textfile.ReadFile(s.drainsFile(), api.MaxBody)
 	if err == nil {
 		err = json.Unmarshal(b, &list)
 	}
@@ -304,7 +305,7 @@ func (l drainList) change(u *access.User, found drainList, q *admin.Drain, out *
 		}
 		e.Text = fmt.Sprintf("%s %s %s/%s", q.Who, verb, x.Pool, x.Server)
 		if q.What != "" {
-			e.Text += fmt.Sprintf(", with the message %q", plaintext.Line(q.What, maxMessage))
+			e.Text += fmt.Sprintf(", with the message %q", phrase.Line(q.What, maxMessage))
 		}
 		events, out.Changes = append(events, e), append(out.Changes, out.Effects[len(out.Effects)-1])
 	}
@@ -387,7 +388,7 @@ func checkCapacity(pools []balance.Status, before, after drainList, allowOutage 
 		case left == was:
 		case left < p.MinServers && !allowOutage:
 			return admin.Refuse(http.StatusPreconditionFailed, "pool %s would have %s in service, but min_servers is %d: "+
-				"wait for other servers, or use --allow-outage", p.Name, plaintext.Plural(left, "real server"), p.MinServers)
+				"wait for other servers, or use --allow-outage", p.Name, phrase.Plural(left, "real server"), p.MinServers)
 		case left == 0:
 			out.Warnings = append(out.Warnings, fmt.Sprintf("no real server of pool %s is left in service", p.Name))
 		}

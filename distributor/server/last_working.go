@@ -12,7 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // lastWorking is the file with the last specification that this distributor has served.
@@ -30,7 +30,7 @@ func (s *site) loadLastWorking() {
 	config, _ := filepath.Abs(s.Config) // fails only without a working directory
 	w.path = filepath.Join(filepath.Dir(s.own.Distributor.ACMEStorage), fmt.Sprintf("specification-%08x.json", uint32(hashOf(config))))
 	w.changed = make(chan struct{}, 1)
-	b, err := plaintext.ReadFile(w.path, api.MaxBody)
+	b, err := textfile.ReadFile(w.path, api.MaxBody)
 	var d api.Distribution
 	if err == nil {
 		err = json.Unmarshal(b, &d)

@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/health/risefall"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Services implements [routes.Balancer].
@@ -83,7 +83,7 @@ func poolReasons(p *balance.Status, state string, failClosed bool) (out []api.Re
 		out = append(out, api.Reason{Source: "distributor", Text: text})
 	}
 	if p.Waiting > 0 {
-		out = append(out, api.Reason{Source: "distributor", Text: plaintext.Plural(p.Waiting, "request") + " in the queue"})
+		out = append(out, api.Reason{Source: "distributor", Text: phrase.Plural(p.Waiting, "request") + " in the queue"})
 	}
 	return out
 }

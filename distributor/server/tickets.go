@@ -6,8 +6,8 @@ import (
 	"github.com/drover-lb/drover/cluster/tickets"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/daemon/process"
-	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // listeners makes the https listeners a target for session ticket keys from the cluster, like a web server.
@@ -42,7 +42,7 @@ func (s *site) followTickets() {
 		problem.DaemonFault.Log(s.Log, fault, nil)
 	}
 	now := process.SignatureOf(s.own.TicketKeyFile)
-	if now == s.keys || now == (process.Signature{}) || plaintext.BeingWritten(s.own.TicketKeyFile) {
+	if now == s.keys || now == (process.Signature{}) || textfile.BeingWritten(s.own.TicketKeyFile) {
 		return
 	}
 	s.keys = now

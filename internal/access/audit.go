@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Action is what a request does, for the audit trail.
@@ -92,8 +92,8 @@ func AuditUser(ctx context.Context, u *User, err error) {
 // Audit returns a handler that logs and counts the changes, the reads of the specification and the rejected requests of next.
 func (m *Monitor) Audit(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		path := plaintext.Line(r.URL.EscapedPath(), maxLogged)
-		e := &entry{action: Change, address: socketAddress, route: plaintext.Line(r.Method+" "+path, maxLogged), path: path}
+		path := phrase.Line(r.URL.EscapedPath(), maxLogged)
+		e := &entry{action: Change, address: socketAddress, route: phrase.Line(r.Method+" "+path, maxLogged), path: path}
 		if r.Method == http.MethodGet || r.Method == http.MethodHead {
 			e.action = Query
 		}
@@ -156,9 +156,9 @@ func (m *Monitor) record(e *entry) (delay bool) {
 			return result == resultUnauthenticated
 		}
 	}
-	attrs := []any{"who", e.who(), "user", plaintext.Line(e.user, maxLogged), "address", e.address, "action", string(e.action),
+	attrs := []any{"who", e.who(), "user", phrase.Line(e.user, maxLogged), "address", e.address, "action", string(e.action),
 		"route", e.route, "status", e.status, "result", result}
-	for _, a := range [][2]string{{"role", e.role}, {"reason", plaintext.Line(e.reason, 2*maxLogged)}, {"token_hash", e.token}} {
+	for _, a := range [][2]string{{"role", e.role}, {"reason", phrase.Line(e.reason, 2*maxLogged)}, {"token_hash", e.token}} {
 		if a[1] != "" {
 			attrs = append(attrs, a[0], a[1])
 		}
@@ -172,7 +172,7 @@ func (m *Monitor) record(e *entry) (delay bool) {
 
 // who returns the sender as the history shows it.
 func (e *entry) who() string {
-	name := plaintext.Line(cmp.Or(e.user, "-"), maxLogged)
+	name := phrase.Line(cmp.Or(e.user, "-"), maxLogged)
 	if e.address == socketAddress {
 		return name
 	}

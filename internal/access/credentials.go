@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/certfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -110,7 +110,7 @@ func (c *change) due(now time.Time, always bool, paths ...string) bool {
 		}
 	}
 	switch {
-	case !slices.ContainsFunc(paths, plaintext.BeingWritten):
+	case !slices.ContainsFunc(paths, textfile.BeingWritten):
 		c.writing = time.Time{}
 	case c.writing.IsZero():
 		c.writing = now
@@ -130,7 +130,7 @@ func usable(err error, first bool) bool {
 }
 
 func (l *Loaded) readPair() {
-	l.errPair = plaintext.CheckSecret(l.Key)
+	l.errPair = textfile.CheckSecret(l.Key)
 	if l.errPair != nil {
 		return
 	}
@@ -161,12 +161,12 @@ func (l *Loaded) config() *tls.Config {
 }
 
 func (l *Loaded) readUsers() {
-	b, err := plaintext.ReadSecret(l.Users, plaintext.MaxFile)
-	b, _ = plaintext.Decode(b) // ParseUsers rejects only the lines that are not UTF-8
+	b, err := textfile.ReadSecret(l.Users, textfile.MaxFile)
+	b, _ = textfile.Decode(b) // ParseUsers rejects only the lines that are not UTF-8
 	text := string(bytes.TrimPrefix(b, []byte("\ufeff")))
 	// The beginning of a line can grant more than the whole line, which may have a token or an expiry.
 	end := strings.LastIndexByte(text, '\n') + 1
-	if last := text[end:]; !slices.Contains(strings.Split(l.usersText, "\n"), last) && l.usersText != "" && plaintext.BeingWritten(l.Users) {
+	if last := text[end:]; !slices.Contains(strings.Split(l.usersText, "\n"), last) && l.usersText != "" && textfile.BeingWritten(l.Users) {
 		text = text[:end]
 	}
 	l.errUsers = err

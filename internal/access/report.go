@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/certfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -52,7 +52,7 @@ func (l *Loaded) Report(now time.Time) *Report {
 	}
 	out.Problems = append(l.failures(), l.warnings(now)...)
 	for i := range out.Problems {
-		out.Problems[i].Text = plaintext.Line(out.Problems[i].Text, maxProblem)
+		out.Problems[i].Text = phrase.Line(out.Problems[i].Text, maxProblem)
 	}
 	return out
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/version"
 )
 
@@ -31,7 +31,7 @@ func Run(ctx context.Context, app *cli.App, args []string) int {
 	case strings.HasPrefix(err.Error(), "Required flag"): // of the library
 		status = 2
 	}
-	if msg := plaintext.Cause(err); msg != "" {
+	if msg := phrase.Cause(err); msg != "" {
 		fmt.Fprintf(app.ErrWriter, "drover: %s\n", msg)
 	}
 	return status

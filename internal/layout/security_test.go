@@ -21,9 +21,9 @@ var guarantees = map[string][]string{
 	"removed users": {"api/web TestPermissions"},
 	"busy clients":  {"api/web TestSlowRequestsOfOneClient", "api/web TestStreamsOfOneClient", "api/web TestIdleConnections"},
 	"scripts":       {"api/spec TestUsersOfScripts", "controller/health/probe TestScript"},
-	"named files": {"internal/plaintext TestReadFileAcceptsOnlySmallRegularFiles", "controller/health/probe TestEndlessFiles",
+	"named files": {"internal/textfile TestReadFileAcceptsOnlySmallRegularFiles", "controller/health/probe TestEndlessFiles",
 		"cmd/drover-distributor TestCheckOfNamedFiles"},
-	"secret files": {"internal/plaintext TestReadFileAcceptsOnlySmallRegularFiles",
+	"secret files": {"internal/textfile TestReadFileAcceptsOnlySmallRegularFiles",
 		"controller/server/configcheck TestFilesOfChecks", "cmd/drover-distributor TestCheckOfNamedFiles"},
 	"temporary files": {"internal/host/atomicfile TestRemoveLeftovers", "cluster TestStartRemovesLeftoversOfKeyFile",
 		"realserver/keyfile TestStartRemovesLeftovers"},
@@ -32,7 +32,7 @@ var guarantees = map[string][]string{
 	"the access log":      {"distributor/accesslog TestOpenFollowsOnlyTrustedLinks", "distributor/accesslog TestControlCharactersAreEscaped"},
 	"requests":            {"distributor/http1 TestFraming"},
 	"authenticated users": {"distributor/proxy TestForwardAuth", "distributor/proxy TestAuthenticationOfGRPC"},
-	"responses":           {"internal/plaintext TestLine", "internal/notify TestResponsesAreOneLine"},
+	"responses":           {"internal/textfile TestLine", "internal/notify TestResponsesAreOneLine"},
 }
 
 func TestSecurityGuaranteesHaveTests(t *testing.T) {

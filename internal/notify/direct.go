@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Subscribers returns the lowest level of each sink that subscribes to a kind of events, by name.
@@ -34,7 +34,7 @@ func (n *Notifier) queueOf(name string) *queue {
 // AddTo queues an event for one sink, without [Options].Tell. It never blocks.
 func (n *Notifier) AddTo(name string, e Event) {
 	if q := n.queueOf(name); q != nil {
-		e.Text = plaintext.Line(e.Text, MaxText)
+		e.Text = phrase.Line(e.Text, MaxText)
 		q.add(&e)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 func TestEventsForOneSink(t *testing.T) {
@@ -23,16 +23,16 @@ func TestEventsForOneSink(t *testing.T) {
 			return nil
 		}}, new(fake)
 		accepted := make(chan string, 10)
-		incidents := func(s *sink.Sink) { s.Events = []string{sink.Incident} }
+		incidents := func(s *notifyconf.Sink) { s.Events = []string{notifyconf.Incident} }
 		w := start(t, Options{Accepted: func(name string, e *Event) { accepted <- name + " " + e.Text }},
 			map[string]*fake{"pager": pager, "other": other, "log": new(fake)},
-			plainSink("pager", incidents), plainSink("other", incidents), plainSink("log", func(*sink.Sink) {}))
+			plainSink("pager", incidents), plainSink("other", incidents), plainSink("log", func(*notifyconf.Sink) {}))
 		defer w.stop()
-		if got := w.Subscribers(sink.Incident); !maps.Equal(got, map[string]slog.Level{"pager": slog.LevelInfo, "other": slog.LevelInfo}) {
+		if got := w.Subscribers(notifyconf.Incident); !maps.Equal(got, map[string]slog.Level{"pager": slog.LevelInfo, "other": slog.LevelInfo}) {
 			t.Errorf("the subscribers are %v", got)
 		}
 		for _, text := range []string{"relayed", "kept"} {
-			w.AddTo("pager", Event{Kind: sink.Incident, Text: text, Time: time.Now()})
+			w.AddTo("pager", Event{Kind: notifyconf.Incident, Text: text, Time: time.Now()})
 		}
 		time.Sleep(10 * time.Minute)
 		w.Retain("pager", func(e *Event) bool { return e.Text == "kept" })
@@ -43,7 +43,7 @@ func TestEventsForOneSink(t *testing.T) {
 		}
 
 		works.Store(false)
-		w.AddTo("pager", Event{Kind: sink.Incident, Time: time.Now()})
+		w.AddTo("pager", Event{Kind: notifyconf.Incident, Time: time.Now()})
 		time.Sleep(time.Minute)
 		w.Retain("pager", func(*Event) bool { return false })
 		time.Sleep(time.Minute)

@@ -8,19 +8,20 @@ import (
 	"io/fs"
 	"unicode/utf8"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const maxSecret = 4 << 10 // bytes
 
 // readSecret reads the first line of a file that must be unreadable for others.
 func readSecret(path string) ([]byte, error) {
-	b, err := plaintext.ReadSecret(path, maxSecret)
+	b, err := textfile.ReadSecret(path, maxSecret)
 	if err != nil {
 		return nil, err
 	}
-	b, _ = plaintext.Decode(b) // a signature key may have any bytes
+	b, _ = textfile.Decode(b) // a signature key may have any bytes
 	line, _, _ := bytes.Cut(b, []byte("\n"))
 	if line = bytes.TrimSuffix(line, []byte("\r")); len(line) == 0 {
 		return nil, fmt.Errorf("%s: the first line is empty", path)
@@ -30,7 +31,7 @@ func readSecret(path string) ([]byte, error) {
 
 // readCA returns the certificates of a PEM file, and its content.
 func readCA(path string) (*x509.CertPool, []byte, error) {
-	b, err := plaintext.ReadPEM(path)
+	b, err := certfile.ReadPEM(path)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,7 +44,7 @@ func readCA(path string) (*x509.CertPool, []byte, error) {
 
 // CheckFiles reads the files of a sink as a delivery would. It returns missing files and suspicious content as warnings, and
 // everything else as an error.
-func CheckFiles(s *sink.Sink) (warnings, err error) {
+func CheckFiles(s *notifyconf.Sink) (warnings, err error) {
 	secret, public := s.Files()
 	for _, path := range secret {
 		b, e := readSecret(path)

@@ -19,8 +19,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 
 // mail sends all queued events in one mail.
 type mail struct {
-	set      *sink.Mail
+	set      *notifyconf.Mail
 	log      *slog.Logger
 	response string
 }
@@ -43,13 +43,13 @@ func (m *mail) reply() string { return m.response }
 
 // send returns nil if the server has taken responsibility for the mail (RFC 5321, section 4.2.5) for at least one recipient.
 func (m *mail) send(ctx context.Context, list []*Event) error {
-	if m.set.TLS != sink.Opportunistic || m.set.CA != "" || m.set.AuthFile != "" {
+	if m.set.TLS != notifyconf.Opportunistic || m.set.CA != "" || m.set.AuthFile != "" {
 		return m.attempt(ctx, list, m.set.TLS)
 	}
-	err := m.attempt(ctx, list, sink.Opportunistic)
+	err := m.attempt(ctx, list, notifyconf.Opportunistic)
 	if errors.Is(err, errStartTLS) && ctx.Err() == nil {
 		m.log.Warn("sending a mail without encryption", "server", m.set.Host, "error", err)
-		return m.attempt(ctx, list, sink.Off)
+		return m.attempt(ctx, list, notifyconf.Off)
 	}
 	return err
 }
@@ -57,7 +57,7 @@ func (m *mail) send(ctx context.Context, list []*Event) error {
 var errStartTLS = errors.New("STARTTLS failed")
 
 // attempt sends the mail on a new connection.
-func (m *mail) attempt(ctx context.Context, list []*Event, mode sink.TLS) error {
+func (m *mail) attempt(ctx context.Context, list []*Event, mode notifyconf.TLS) error {
 	conf, auth, err := m.credentials()
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (m *mail) attempt(ctx context.Context, list []*Event, mode sink.TLS) error 
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	defer raw.Close()
 	conn = &limitedConn{Conn: raw, left: maxConversation}
-	if mode == sink.Implicit {
+	if mode == notifyconf.Implicit {
 		conn = tls.Client(conn, conf)
 	}
 	c, err := smtp.NewClient(conn, m.set.Host)
@@ -82,7 +82,7 @@ func (m *mail) attempt(ctx context.Context, list []*Event, mode sink.TLS) error 
 	if err := c.Hello(m.greeting(ctx)); err != nil {
 		return deliveryError(err)
 	}
-	if end, ok := ctx.Deadline(); ok && mode == sink.Opportunistic { // a handshake that hangs must leave time for plain text
+	if end, ok := ctx.Deadline(); ok && mode == notifyconf.Opportunistic { // a handshake that hangs must leave time for plain text
 		_ = raw.SetDeadline(end.Add(-time.Until(end) / 2))
 	}
 	if err := startTLS(c, conf, mode); err != nil {
@@ -120,7 +120,7 @@ func (b *limitedConn) Read(p []byte) (int, error) {
 // credentials reads the certificate and password files.
 func (m *mail) credentials() (*tls.Config, smtp.Auth, error) {
 	// With opportunistic TLS, an attacker can suppress STARTTLS anyway, so checking the certificate would protect nothing.
-	conf := &tls.Config{ServerName: m.set.Host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: m.set.TLS == sink.Opportunistic}
+	conf := &tls.Config{ServerName: m.set.Host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: m.set.TLS == notifyconf.Opportunistic}
 	if m.set.CA != "" {
 		pool, _, err := readCA(m.set.CA)
 		if err != nil {
@@ -166,14 +166,14 @@ func (m *mail) greeting(ctx context.Context) string {
 func isQualified(name string) bool { return strings.Contains(strings.TrimSuffix(name, "."), ".") }
 
 // startTLS encrypts the connection if the mode asks for STARTTLS.
-func startTLS(c *smtp.Client, conf *tls.Config, mode sink.TLS) error {
+func startTLS(c *smtp.Client, conf *tls.Config, mode notifyconf.TLS) error {
 	switch offered, _ := c.Extension("STARTTLS"); {
-	case mode != sink.Opportunistic && mode != sink.Required:
+	case mode != notifyconf.Opportunistic && mode != notifyconf.Required:
 	case offered:
 		if err := c.StartTLS(conf); err != nil {
 			return fmt.Errorf("%w: %w", errStartTLS, deliveryError(err))
 		}
-	case mode == sink.Required:
+	case mode == notifyconf.Required:
 		return errors.New("the server offers no STARTTLS")
 	}
 	return nil
@@ -231,13 +231,13 @@ func deliveryError(err error) error {
 func replyError(err error) error {
 	var e *textproto.Error
 	if errors.As(err, &e) {
-		return fmt.Errorf("the server responded %d %s", e.Code, plaintext.Line(e.Msg, maxShown))
+		return fmt.Errorf("the server responded %d %s", e.Code, phrase.Line(e.Msg, maxShown))
 	}
 	return err
 }
 
 // message returns a mail with events (RFC 5322).
-func message(set *sink.Mail, list []*Event) []byte {
+func message(set *notifyconf.Mail, list []*Event) []byte {
 	first := list[0]
 	var b bytes.Buffer
 	header := func(name, value string) { fmt.Fprintf(&b, "%s: %s\r\n", name, value) }
@@ -261,7 +261,7 @@ func message(set *sink.Mail, list []*Event) []byte {
 		fmt.Fprintf(w, "%s\n\n", e.Text)
 		for _, f := range e.fields() {
 			if f.name != "text" {
-				fmt.Fprintf(w, "%-9s %s\n", f.name+":", plaintext.Line(f.value, MaxText))
+				fmt.Fprintf(w, "%-9s %s\n", f.name+":", phrase.Line(f.value, MaxText))
 			}
 		}
 	}
@@ -273,9 +273,9 @@ func subject(list []*Event) string {
 	first := list[0]
 	who := first.origin()
 	if len(list) > 1 {
-		return plaintext.Line(fmt.Sprintf("[%s] %d events: %s", who, len(list), first.Text), maxSubject)
+		return phrase.Line(fmt.Sprintf("[%s] %d events: %s", who, len(list), first.Text), maxSubject)
 	}
-	return plaintext.Line(fmt.Sprintf("[%s] %s: %s", who, LevelWord(first.Level), first.Text), maxSubject)
+	return phrase.Line(fmt.Sprintf("[%s] %s: %s", who, LevelWord(first.Level), first.Text), maxSubject)
 }
 
 // escapeID replaces the characters that a Message-ID cannot have (RFC 5322, section 3.6.4). That field cannot be folded, so only the end
@@ -310,7 +310,7 @@ func (l *login) Start(s *smtp.ServerInfo) (mechanism string, first []byte, err e
 	case slices.Contains(s.Auth, "LOGIN"):
 		return "LOGIN", nil, nil
 	}
-	return "", nil, fmt.Errorf("the server supports neither PLAIN nor LOGIN, only %q", plaintext.Line(strings.Join(s.Auth, " "), maxShown))
+	return "", nil, fmt.Errorf("the server supports neither PLAIN nor LOGIN, only %q", phrase.Line(strings.Join(s.Auth, " "), maxShown))
 }
 
 // Next implements [smtp.Auth]: LOGIN prompts for the user and then the password, with texts that differ between servers.

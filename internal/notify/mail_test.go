@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
@@ -167,9 +167,9 @@ func (s *server) reply() string {
 	return strings.Join(s.commands, "\n")
 }
 
-func (s *server) mail(change func(*sink.Mail)) *mail {
-	set := &sink.Mail{Host: "127.0.0.1", Port: uint16(s.listener.Addr().(*net.TCPAddr).Port), From: "lvs@example.com",
-		To: []string{"ops@example.com", "night@example.com"}, Helo: "d1.example.com", TLS: sink.Opportunistic}
+func (s *server) mail(change func(*notifyconf.Mail)) *mail {
+	set := &notifyconf.Mail{Host: "127.0.0.1", Port: uint16(s.listener.Addr().(*net.TCPAddr).Port), From: "lvs@example.com",
+		To: []string{"ops@example.com", "night@example.com"}, Helo: "d1.example.com", TLS: notifyconf.Opportunistic}
 	if change != nil {
 		change(set)
 	}
@@ -179,7 +179,7 @@ func (s *server) mail(change func(*sink.Mail)) *mail {
 func TestSendMail(t *testing.T) {
 	s := mailServer(t, &server{})
 	e := event("web: web1 is down: Fehler „nö“\r\nBcc: x@example.com")
-	e.Text = plaintext.Line(e.Text, MaxText) // like Add
+	e.Text = phrase.Line(e.Text, MaxText) // like Add
 	if err := s.mail(nil).send(t.Context(), []*Event{e}); err != nil {
 		t.Fatal(err)
 	}
@@ -232,37 +232,37 @@ func TestMailWithTLS(t *testing.T) {
 	const plain = "AUTH PLAIN AHVzZXIAcGFzczp3b3Jk" // \0user\0pass:word
 	for name, tc := range map[string]struct {
 		server *server
-		change func(*server, *sink.Mail)
+		change func(*server, *notifyconf.Mail)
 		want   string // of the error
 		said   string
 	}{
 		"opportunistic":                  {&server{starttls: true}, nil, "", "STARTTLS"},
-		"opportunistic, with a CA":       {&server{starttls: true}, func(s *server, m *sink.Mail) { m.CA = write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
-		"opportunistic, with another CA": {&server{starttls: true}, func(_ *server, m *sink.Mail) { m.CA = "/none/such" }, "open /none/such: no such file or directory", ""},
-		"off":                            {&server{starttls: true}, func(_ *server, m *sink.Mail) { m.TLS = sink.Off }, "", "EHLO"},
-		"required":                       {&server{starttls: true}, func(s *server, m *sink.Mail) { m.TLS, m.CA = sink.Required, write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
-		"required, unknown issuer":       {&server{starttls: true}, func(_ *server, m *sink.Mail) { m.TLS = sink.Required }, "certificate", "STARTTLS"},
-		"required, not offered":          {&server{}, func(_ *server, m *sink.Mail) { m.TLS = sink.Required }, "the server offers no STARTTLS", "EHLO"},
-		"implicit":                       {&server{implicit: true}, func(s *server, m *sink.Mail) { m.TLS, m.CA = sink.Implicit, write(t, string(s.ca), 0o644) }, "", "EHLO"},
-		"plain": {&server{starttls: true, auth: "LOGIN PLAIN"}, func(s *server, m *sink.Mail) {
-			m.TLS, m.CA, m.AuthFile = sink.Required, write(t, string(s.ca), 0o644), secret
+		"opportunistic, with a CA":       {&server{starttls: true}, func(s *server, m *notifyconf.Mail) { m.CA = write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
+		"opportunistic, with another CA": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.CA = "/none/such" }, "open /none/such: no such file or directory", ""},
+		"off":                            {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Off }, "", "EHLO"},
+		"required":                       {&server{starttls: true}, func(s *server, m *notifyconf.Mail) { m.TLS, m.CA = notifyconf.Required, write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
+		"required, unknown issuer":       {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Required }, "certificate", "STARTTLS"},
+		"required, not offered":          {&server{}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Required }, "the server offers no STARTTLS", "EHLO"},
+		"implicit":                       {&server{implicit: true}, func(s *server, m *notifyconf.Mail) { m.TLS, m.CA = notifyconf.Implicit, write(t, string(s.ca), 0o644) }, "", "EHLO"},
+		"plain": {&server{starttls: true, auth: "LOGIN PLAIN"}, func(s *server, m *notifyconf.Mail) {
+			m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
 		}, "", plain},
-		"login": {&server{implicit: true, auth: "LOGIN"}, func(s *server, m *sink.Mail) {
-			m.TLS, m.CA, m.AuthFile = sink.Implicit, write(t, string(s.ca), 0o644), secret
+		"login": {&server{implicit: true, auth: "LOGIN"}, func(s *server, m *notifyconf.Mail) {
+			m.TLS, m.CA, m.AuthFile = notifyconf.Implicit, write(t, string(s.ca), 0o644), secret
 		}, "", "AUTH LOGIN\ndXNlcg==\ncGFzczp3b3Jk"},
-		"neither": {&server{starttls: true, auth: "XOAUTH2"}, func(s *server, m *sink.Mail) {
-			m.TLS, m.CA, m.AuthFile = sink.Required, write(t, string(s.ca), 0o644), secret
+		"neither": {&server{starttls: true, auth: "XOAUTH2"}, func(s *server, m *notifyconf.Mail) {
+			m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
 		}, `authentication: the server supports neither PLAIN nor LOGIN, only "XOAUTH2"`, "STARTTLS"},
-		"wrong password": {&server{starttls: true, auth: "PLAIN", answers: map[string]string{"AUTH": "535 5.7.8 no"}}, func(s *server, m *sink.Mail) {
-			m.TLS, m.CA, m.AuthFile = sink.Required, write(t, string(s.ca), 0o644), secret
+		"wrong password": {&server{starttls: true, auth: "PLAIN", answers: map[string]string{"AUTH": "535 5.7.8 no"}}, func(s *server, m *notifyconf.Mail) {
+			m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
 		}, "authentication: the server responded 535 5.7.8 no", plain},
-		"not in the clear": {&server{auth: "PLAIN", answers: map[string]string{"EHLO": "250 AUTH PLAIN"}}, func(_ *server, m *sink.Mail) { m.AuthFile = secret },
+		"not in the clear": {&server{auth: "PLAIN", answers: map[string]string{"EHLO": "250 AUTH PLAIN"}}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = secret },
 			"authentication: the connection is not encrypted", "EHLO"},
-		"everybody may read it": {&server{starttls: true}, func(_ *server, m *sink.Mail) { m.AuthFile = write(t, "a:b", 0o644) }, "mode 0644 lets others read", ""},
-		"no password":           {&server{starttls: true}, func(_ *server, m *sink.Mail) { m.AuthFile = write(t, "hunter2", 0o600) }, "the first line is not USER:PASSWORD", ""},
+		"everybody may read it": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = write(t, "a:b", 0o644) }, "mode 0644 lets others read", ""},
+		"no password":           {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = write(t, "hunter2", 0o600) }, "the first line is not USER:PASSWORD", ""},
 	} {
 		s := mailServer(t, tc.server)
-		err := s.mail(func(m *sink.Mail) {
+		err := s.mail(func(m *notifyconf.Mail) {
 			if tc.change != nil {
 				tc.change(s, m)
 			}
@@ -347,9 +347,9 @@ func FuzzMessage(f *testing.F) {
 	f.Add("a\r\nBcc: x@y\r\n\r\n.\r\n", "<>@\r\n", "\x00")
 	f.Add(strings.Repeat("é", 2000)+"=?utf-8?q?x?=", "", "\u2028")
 	f.Add("x", strings.Repeat("d", 2000), "lab")
-	set := &sink.Mail{From: "lvs@example.com", To: []string{"ops@example.com"}}
+	set := &notifyconf.Mail{From: "lvs@example.com", To: []string{"ops@example.com"}}
 	f.Fuzz(func(t *testing.T, text, id, cluster string) {
-		e := &Event{ID: id, Time: time.Unix(1, 2), Cluster: cluster, Kind: sink.Health, Text: plaintext.Line(text, MaxText)}
+		e := &Event{ID: id, Time: time.Unix(1, 2), Cluster: cluster, Kind: notifyconf.Health, Text: phrase.Line(text, MaxText)}
 		b := message(set, []*Event{e})
 		m, err := netmail.ReadMessage(bytes.NewReader(b))
 		if err != nil {
@@ -372,11 +372,11 @@ func FuzzMessage(f *testing.F) {
 func TestOnlyOpportunisticMailFallsBackToPlainText(t *testing.T) {
 	for _, answer := range []string{"454 no certificate", "554 never", "220 but no handshake follows"} {
 		s := mailServer(t, &server{starttls: true, answers: map[string]string{"STARTTLS": answer}})
-		for name, change := range map[string]func(*sink.Mail){
+		for name, change := range map[string]func(*notifyconf.Mail){
 			"default":  nil,
-			"required": func(m *sink.Mail) { m.TLS = sink.Required },
-			"ca":       func(m *sink.Mail) { m.CA = filetest.Temp(t, "ca", string(s.ca)) },
-			"password": func(m *sink.Mail) { m.AuthFile = filetest.Temp(t, "auth", "user:password") },
+			"required": func(m *notifyconf.Mail) { m.TLS = notifyconf.Required },
+			"ca":       func(m *notifyconf.Mail) { m.CA = filetest.Temp(t, "ca", string(s.ca)) },
+			"password": func(m *notifyconf.Mail) { m.AuthFile = filetest.Temp(t, "auth", "user:password") },
 		} {
 			if err := try(t.Context(), 10*time.Second, s.mail(change), []*Event{event("x")}); (err == nil) != (change == nil) {
 				t.Errorf("%s, %s: %v", answer, name, err)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -51,7 +51,7 @@ type Notifier struct {
 	log  *slog.Logger
 	wake chan struct{} // capacity 1
 	// sender creates the sender of a sink.
-	sender func(*sink.Sink) sender
+	sender func(*notifyconf.Sink) sender
 
 	mu         sync.Mutex // guards what follows
 	sinks      []*queue   // in the order of the file
@@ -90,7 +90,7 @@ func New(o Options) (*Notifier, error) {
 }
 
 // Set replaces the sinks. A sink with an existing name keeps its queue and counters. The queued events of removed sinks are dropped.
-func (n *Notifier) Set(list []sink.Sink) {
+func (n *Notifier) Set(list []notifyconf.Sink) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	before := n.sinks
@@ -128,7 +128,7 @@ func (n *Notifier) Add(e Event) {
 		n.mu.Unlock()
 		return
 	}
-	e.Text = plaintext.Line(e.Text, MaxText)
+	e.Text = phrase.Line(e.Text, MaxText)
 	if len(n.inbox) == maxInbox { // reported later, because Add must not wait for the log
 		n.inbox = n.inbox[1:]
 		n.overflowed++
@@ -261,7 +261,7 @@ func (n *Notifier) Test(ctx context.Context, name string, e Event) ([]Answer, er
 	case len(sinks) == 0:
 		return nil, fmt.Errorf("unknown sink %q: the sinks are %v", name, names)
 	}
-	e.Text = plaintext.Line(e.Text, MaxText)
+	e.Text = phrase.Line(e.Text, MaxText)
 	out := make([]Answer, len(sinks))
 	var all sync.WaitGroup
 	for i, q := range sinks {
@@ -275,7 +275,7 @@ func (n *Notifier) Test(ctx context.Context, name string, e Event) ([]Answer, er
 				out[i].Said = send.reply()
 				q.passedTest()
 			} else { // parts of it may come from the server
-				out[i].Err = errors.New(plaintext.Line(err.Error(), maxError))
+				out[i].Err = errors.New(phrase.Line(err.Error(), maxError))
 			}
 		})
 	}

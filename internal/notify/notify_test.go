@@ -14,8 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/testutil/logtest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -81,8 +81,8 @@ func (w *world) troubles() string {
 	return strings.Join(w.trouble, "\n")
 }
 
-func plainSink(name string, change func(*sink.Sink)) sink.Sink {
-	s := sink.Sink{Name: name, Events: sink.DefaultKinds(), Timeout: sink.DefaultTimeout, RetryFor: sink.DefaultRetryFor, Webhook: &sink.Webhook{URL: "http://127.0.0.1:1/"}}
+func plainSink(name string, change func(*notifyconf.Sink)) notifyconf.Sink {
+	s := notifyconf.Sink{Name: name, Events: notifyconf.DefaultKinds(), Timeout: notifyconf.DefaultTimeout, RetryFor: notifyconf.DefaultRetryFor, Webhook: &notifyconf.Webhook{URL: "http://127.0.0.1:1/"}}
 	if change != nil {
 		change(&s)
 	}
@@ -90,20 +90,20 @@ func plainSink(name string, change func(*sink.Sink)) sink.Sink {
 }
 
 // start runs a notifier in the synctest bubble of a test.
-func start(t *testing.T, o Options, fakes map[string]*fake, list ...sink.Sink) *world {
+func start(t *testing.T, o Options, fakes map[string]*fake, list ...notifyconf.Sink) *world {
 	w := &world{t: t}
 	o.Log = slog.New(slog.NewTextHandler(&w.log, nil))
 	o.Trouble = func(_ slog.Level, name, text string) {
 		w.mu.Lock()
 		w.trouble = append(w.trouble, text)
 		w.mu.Unlock()
-		w.Add(Event{Kind: sink.Notify, Level: slog.LevelError, Sink: name, Text: text, Time: time.Now()})
+		w.Add(Event{Kind: notifyconf.Notify, Level: slog.LevelError, Sink: name, Text: text, Time: time.Now()})
 	}
 	var err error
 	if w.Notifier, err = New(o); err != nil {
 		t.Fatal(err)
 	}
-	w.sender = func(s *sink.Sink) sender { return fakes[s.Name] }
+	w.sender = func(s *notifyconf.Sink) sender { return fakes[s.Name] }
 	w.Set(list)
 	w.stop = runtest.Start(t, w.Run)
 	return w
@@ -111,7 +111,7 @@ func start(t *testing.T, o Options, fakes map[string]*fake, list ...sink.Sink) *
 
 func (w *world) add(texts ...string) {
 	for _, s := range texts {
-		w.Add(Event{ID: s, Time: time.Now(), Kind: sink.Health, Text: s})
+		w.Add(Event{ID: s, Time: time.Now(), Kind: notifyconf.Health, Text: s})
 	}
 }
 
@@ -154,9 +154,9 @@ func TestSlowSinkDoesNotDelayOthers(t *testing.T) {
 		if got := w.count("slow"); got != "queued 3, sent 0, dropped 0" {
 			t.Errorf("slow: %s", got)
 		}
-		time.Sleep(sink.DefaultTimeout)
+		time.Sleep(notifyconf.DefaultTimeout)
 		synctest.Wait()
-		if s := w.sinkStatus("slow"); s.Error != "no response after 10s" || !s.Failing.Equal(begin.Add(sink.DefaultTimeout)) || s.Failed != 1 {
+		if s := w.sinkStatus("slow"); s.Error != "no response after 10s" || !s.Failing.Equal(begin.Add(notifyconf.DefaultTimeout)) || s.Failed != 1 {
 			t.Errorf("slow: %+v", s)
 		}
 	})
@@ -210,9 +210,9 @@ func TestOldEventsAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{answer: down}
 		other := &fake{}
-		list := []sink.Sink{
-			plainSink("ops", func(s *sink.Sink) { s.RetryFor = time.Minute; s.Events = sink.Kinds }),
-			plainSink("other", func(s *sink.Sink) { s.Events = []string{sink.Notify} }),
+		list := []notifyconf.Sink{
+			plainSink("ops", func(s *notifyconf.Sink) { s.RetryFor = time.Minute; s.Events = notifyconf.Kinds }),
+			plainSink("other", func(s *notifyconf.Sink) { s.Events = []string{notifyconf.Notify} }),
 		}
 		w := start(t, Options{}, map[string]*fake{"ops": f, "other": other}, list...)
 		begin := time.Now()
@@ -252,7 +252,7 @@ func TestOldEventsAreDropped(t *testing.T) {
 // Failing sinks that receive events about each other do not cause endless events.
 func TestProblemReportsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := func(s *sink.Sink) { s.RetryFor = time.Minute; s.Events = sink.Kinds }
+		all := func(s *notifyconf.Sink) { s.RetryFor = time.Minute; s.Events = notifyconf.Kinds }
 		w := start(t, Options{}, map[string]*fake{"a": {answer: down}, "b": {answer: down}}, plainSink("a", all), plainSink("b", all))
 		w.add("x")
 		time.Sleep(24 * time.Hour)
@@ -266,7 +266,7 @@ func TestProblemReportsEnd(t *testing.T) {
 func TestAtLeastOneAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{answer: down}
-		w := start(t, Options{}, map[string]*fake{"ops": f}, plainSink("ops", func(s *sink.Sink) { s.RetryFor = 0 }))
+		w := start(t, Options{}, map[string]*fake{"ops": f}, plainSink("ops", func(s *notifyconf.Sink) { s.RetryFor = 0 }))
 		w.add("a", "b", "c")
 		time.Sleep(time.Hour)
 		synctest.Wait()
@@ -327,7 +327,7 @@ func TestFullQueueDropsOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		f := &fake{batch: 2, answer: func(context.Context, []*Event) error { <-release; return nil }}
-		w := start(t, Options{}, map[string]*fake{"ops": f}, plainSink("ops", func(s *sink.Sink) { s.Timeout = time.Hour }))
+		w := start(t, Options{}, map[string]*fake{"ops": f}, plainSink("ops", func(s *notifyconf.Sink) { s.Timeout = time.Hour }))
 		w.add("x", "y")
 		synctest.Wait() // x is being sent, with or without y
 		for i := range MaxQueue + 5 {
@@ -379,11 +379,14 @@ func TestSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{}
 		w := start(t, Options{Tell: func(_ context.Context, e *Event) bool { return e.Mark == nil }}, map[string]*fake{"ops": f},
-			plainSink("ops", func(s *sink.Sink) { s.Events = []string{sink.Role, sink.Drain}; s.Level = slog.LevelWarn }))
+			plainSink("ops", func(s *notifyconf.Sink) {
+				s.Events = []string{notifyconf.Role, notifyconf.Drain}
+				s.Level = slog.LevelWarn
+			}))
 		for _, e := range []Event{
-			{Text: "1", Kind: sink.Role, Level: slog.LevelWarn}, {Text: "2", Kind: sink.Role, Level: slog.LevelInfo},
-			{Text: "3", Kind: sink.Health, Level: slog.LevelError}, {Text: "4", Kind: sink.Drain, Level: slog.LevelError},
-			{Text: "5", Kind: sink.Role, Level: slog.LevelError, Mark: "another one's"}, {Text: "6", Kind: sink.Role, Level: slog.LevelError},
+			{Text: "1", Kind: notifyconf.Role, Level: slog.LevelWarn}, {Text: "2", Kind: notifyconf.Role, Level: slog.LevelInfo},
+			{Text: "3", Kind: notifyconf.Health, Level: slog.LevelError}, {Text: "4", Kind: notifyconf.Drain, Level: slog.LevelError},
+			{Text: "5", Kind: notifyconf.Role, Level: slog.LevelError, Mark: "another one's"}, {Text: "6", Kind: notifyconf.Role, Level: slog.LevelError},
 		} {
 			w.Add(e)
 		}
@@ -460,7 +463,7 @@ func TestStopWithHangingSink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := start(t, Options{}, map[string]*fake{"ops": {answer: hang}}, plainSink("ops", nil))
 		w.add("a")
-		time.Sleep(sink.DefaultTimeout + minPause*6/5 + time.Second) // during the second attempt
+		time.Sleep(notifyconf.DefaultTimeout + minPause*6/5 + time.Second) // during the second attempt
 		begin := time.Now()
 		w.stop()
 		if d := time.Since(begin); d != 0 || w.count("ops") != "queued 0, sent 0, dropped 1" {
@@ -490,7 +493,7 @@ func TestSetKeepsQueue(t *testing.T) {
 		w.add("a", "b")
 		time.Sleep(5 * time.Minute)
 		fakes["ops"], fakes["new"] = better, &fake{}
-		w.Set([]sink.Sink{plainSink("new", nil), plainSink("ops", func(s *sink.Sink) { s.Level = slog.LevelWarn })})
+		w.Set([]notifyconf.Sink{plainSink("new", nil), plainSink("ops", func(s *notifyconf.Sink) { s.Level = slog.LevelWarn })})
 		synctest.Wait()
 		if got := better.taken(); got != "a b" {
 			t.Errorf("received %q", got)
@@ -502,7 +505,7 @@ func TestSetKeepsQueue(t *testing.T) {
 			t.Errorf("trouble %q", got)
 		}
 		w.add("c") // below the new level
-		w.Add(Event{Text: "d", Kind: sink.Role, Level: slog.LevelWarn})
+		w.Add(Event{Text: "d", Kind: notifyconf.Role, Level: slog.LevelWarn})
 		synctest.Wait()
 		if got := better.taken(); got != "a b d" {
 			t.Errorf("received %q", got)
@@ -520,7 +523,7 @@ func TestMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reg := prometheus.NewRegistry()
 		w := start(t, Options{Registry: reg}, map[string]*fake{"bad": {answer: down}, "good": {}},
-			plainSink("bad", func(s *sink.Sink) { s.RetryFor = 0 }), plainSink("good", nil))
+			plainSink("bad", func(s *notifyconf.Sink) { s.RetryFor = 0 }), plainSink("good", nil))
 		time.Sleep(time.Until(time.Unix(946684805, 0)))
 		w.add("a", "b")
 		synctest.Wait()
@@ -574,7 +577,7 @@ func TestClean(t *testing.T) {
 	for in, want := range map[string]string{
 		"a\r\nBcc: x\x00y\tz": "a Bcc: x y z", "\xff": "?", "": "", "éé": "éé", "\n": "", "123456789": "12345678", "1234567é": "1234567",
 	} {
-		if got := plaintext.Line(in, 8+len(in)*min(strings.Count(in, "B"), 1)); got != want {
+		if got := phrase.Line(in, 8+len(in)*min(strings.Count(in, "B"), 1)); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -22,7 +22,7 @@ const (
 var errOutdated = errors.New("the events are outdated")
 
 // doubtLimit returns how long a retry waits before it begins. Webhooks and mails wait once they are connected.
-func doubtLimit(s *sink.Sink) time.Duration {
+func doubtLimit(s *notifyconf.Sink) time.Duration {
 	if s.Script == nil {
 		return 0
 	}

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -37,20 +37,20 @@ func TestRetryDropsOutdatedEvents(t *testing.T) {
 				return nil
 			}}
 			outdated := func(_ context.Context, e *Event) (bool, bool) {
-				if e.Kind == sink.Role || e.State == Resolved {
+				if e.Kind == notifyconf.Role || e.State == Resolved {
 					return false, true
 				}
 				known := reached.Load() != 0 && time.Since(time.Unix(0, reached.Load())) > 2*time.Second
 				return known && tc.served, known
 			}
-			w := start(t, Options{Outdated: outdated}, map[string]*fake{"a": f}, plainSink("a", func(s *sink.Sink) {
-				s.Events, s.Level, s.Webhook, s.Script = append(s.Events, sink.Incident), slog.LevelWarn, nil, &sink.Script{}
+			w := start(t, Options{Outdated: outdated}, map[string]*fake{"a": f}, plainSink("a", func(s *notifyconf.Sink) {
+				s.Events, s.Level, s.Webhook, s.Script = append(s.Events, notifyconf.Incident), slog.LevelWarn, nil, &notifyconf.Script{}
 			}))
-			w.Add(Event{Kind: sink.Role, Level: slog.LevelWarn, Text: "role", Time: time.Now()})
-			w.Add(Event{Kind: sink.Verdict, Level: slog.LevelError, Text: "verdict", Time: time.Now()})
-			w.Add(Event{Kind: sink.Incident, Level: slog.LevelError, Key: "k", State: Open, Text: "open", Time: time.Now()})
+			w.Add(Event{Kind: notifyconf.Role, Level: slog.LevelWarn, Text: "role", Time: time.Now()})
+			w.Add(Event{Kind: notifyconf.Verdict, Level: slog.LevelError, Text: "verdict", Time: time.Now()})
+			w.Add(Event{Kind: notifyconf.Incident, Level: slog.LevelError, Key: "k", State: Open, Text: "open", Time: time.Now()})
 			time.Sleep(30 * time.Second)
-			w.Add(Event{Kind: sink.Incident, Peak: slog.LevelError, Key: "k", State: Resolved, Text: "end", Time: time.Now()})
+			w.Add(Event{Kind: notifyconf.Incident, Peak: slog.LevelError, Key: "k", State: Resolved, Text: "end", Time: time.Now()})
 			time.Sleep(5 * time.Minute)
 			if got := f.taken(); got != tc.want || w.Status()[0].Dropped > 0 {
 				t.Errorf("got %q, want %q; %+v", got, tc.want, w.Status())
@@ -82,9 +82,9 @@ func TestWebhookRechecksOnceItIsConnected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Set([]sink.Sink{plainSink("a", func(s *sink.Sink) { s.Webhook.URL = srv.URL })})
+	n.Set([]notifyconf.Sink{plainSink("a", func(s *notifyconf.Sink) { s.Webhook.URL = srv.URL })})
 	runtest.Start(t, n.Run)
-	n.Add(Event{Kind: sink.Verdict, Time: time.Now()})
+	n.Add(Event{Kind: notifyconf.Verdict, Time: time.Now()})
 	polltest.Until(t, "the event is dropped", func() bool { return requests.Load() > 0 && n.Status()[0].Queued == 0 })
 	if requests.Load() != 1 {
 		t.Errorf("the event was sent %d times", requests.Load())

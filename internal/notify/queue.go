@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -60,7 +60,7 @@ type queue struct {
 	removed chan struct{} // closed when the sink has been removed from the file
 
 	mu     sync.Mutex // guards what follows
-	sink   sink.Sink
+	sink   notifyconf.Sink
 	sender sender
 	list   []*Event
 	// responds is set if the sink rejected the last events: it works, and may accept the next ones.
@@ -71,14 +71,14 @@ type queue struct {
 	lost     uint64 // dropped since it began to fail
 }
 
-func newQueue(s *sink.Sink, n *Notifier) *queue {
+func newQueue(s *notifyconf.Sink, n *Notifier) *queue {
 	q := &queue{name: s.Name, n: n, wake: make(chan struct{}, 1), removed: make(chan struct{})}
 	q.set(s)
 	return q
 }
 
 // set changes the settings of the sink, and retries it immediately if it has failed.
-func (q *queue) set(s *sink.Sink) {
+func (q *queue) set(s *notifyconf.Sink) {
 	q.mu.Lock()
 	q.sink, q.sender = *s, q.n.sender(s)
 	q.mu.Unlock()
@@ -86,7 +86,7 @@ func (q *queue) set(s *sink.Sink) {
 }
 
 // senderOf returns the real sender of a sink.
-func (n *Notifier) senderOf(s *sink.Sink) sender {
+func (n *Notifier) senderOf(s *notifyconf.Sink) sender {
 	switch {
 	case s.Webhook != nil:
 		return newWebhook(s.Webhook, n.opts.Version)
@@ -96,7 +96,7 @@ func (n *Notifier) senderOf(s *sink.Sink) sender {
 	return &mail{set: s.Mail, log: n.log}
 }
 
-func (q *queue) settings() (sink.Sink, sender) {
+func (q *queue) settings() (notifyconf.Sink, sender) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.sink, q.sender
@@ -178,7 +178,7 @@ func (q *queue) reportProblem(level slog.Level, text string) {
 func (q *queue) close() { close(q.removed) }
 
 // next returns the next events to send; none if the queue is empty.
-func (q *queue) next() (s sink.Sink, send sender, list []*Event) {
+func (q *queue) next() (s notifyconf.Sink, send sender, list []*Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.sending = min(len(q.list), q.sender.most())
@@ -254,7 +254,7 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 			d = max(d, min(l.after, maxRetryAfter))
 		}
 		delay = min(2*delay, maxPause)
-		if slices.Contains(s.Events, sink.Incident) {
+		if slices.Contains(s.Events, notifyconf.Incident) {
 			delay = min(delay, maxPagerPause)
 		}
 		if !q.pause(ctx, stop, d-d/5+rand.N(2*d/5)) {
@@ -303,7 +303,7 @@ func (q *queue) pause(ctx context.Context, stop <-chan struct{}, d time.Duration
 }
 
 // sent processes the result of an attempt. It returns whether to pause before the next one.
-func (q *queue) sent(s sink.Sink, list []*Event, err error) (wait bool) {
+func (q *queue) sent(s notifyconf.Sink, list []*Event, err error) (wait bool) {
 	now := time.Now()
 	var drop []*Event
 	var rejected *rejectedError
@@ -324,7 +324,7 @@ func (q *queue) sent(s sink.Sink, list []*Event, err error) (wait bool) {
 			q.st.Failing = now
 		}
 		q.st.Failed++
-		q.st.Error, q.st.ErrorAt = plaintext.Line(err.Error(), maxError), now
+		q.st.Error, q.st.ErrorAt = phrase.Line(err.Error(), maxError), now
 		q.responds = errors.As(err, &rejected)
 		if q.responds {
 			drop, q.list = list, rest

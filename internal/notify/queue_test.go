@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -34,10 +34,10 @@ func running(t *testing.T, o Options, f func(*Event) error, names ...string) (n 
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.sender = func(*sink.Sink) sender { return &funcSender{f} }
-	var list []sink.Sink
+	n.sender = func(*notifyconf.Sink) sender { return &funcSender{f} }
+	var list []notifyconf.Sink
 	for _, name := range names {
-		list = append(list, sink.Sink{Name: name, Events: sink.Kinds, Timeout: time.Second, RetryFor: time.Hour, Script: &sink.Script{}})
+		list = append(list, notifyconf.Sink{Name: name, Events: notifyconf.Kinds, Timeout: time.Second, RetryFor: time.Hour, Script: &notifyconf.Script{}})
 	}
 	n.Set(list)
 	return n, runtest.Start(t, n.Run)
@@ -47,16 +47,16 @@ func running(t *testing.T, o Options, f func(*Event) error, names ...string) (n 
 func TestStopAfterRejection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, stop := running(t, Options{}, func(e *Event) error {
-			if e.Kind == sink.Health {
+			if e.Kind == notifyconf.Health {
 				return &rejectedError{errors.New("400")}
 			}
 			time.Sleep(100 * time.Millisecond)
 			return nil
 		}, "a")
-		n.Add(Event{ID: "x", Time: time.Now(), Kind: sink.Health})
+		n.Add(Event{ID: "x", Time: time.Now(), Kind: notifyconf.Health})
 		time.Sleep(time.Minute)
-		n.Add(Event{ID: "y", Time: time.Now(), Kind: sink.Role})
-		n.Add(Event{ID: "z", Time: time.Now(), Kind: sink.Role})
+		n.Add(Event{ID: "y", Time: time.Now(), Kind: notifyconf.Role})
+		n.Add(Event{ID: "z", Time: time.Now(), Kind: notifyconf.Role})
 		stop()
 		if st := n.Status()[0]; st.Sent != 2 || st.Dropped != 1 {
 			t.Errorf("%+v", st)
@@ -71,7 +71,7 @@ func TestNoLoopOfProblemReports(t *testing.T) {
 		var n *Notifier
 		o := Options{Trouble: func(_ slog.Level, name, text string) {
 			if troubles.Add(1) < 1000 {
-				n.Add(Event{ID: text, Time: time.Now(), Kind: sink.Notify, Sink: name, Text: text})
+				n.Add(Event{ID: text, Time: time.Now(), Kind: notifyconf.Notify, Sink: name, Text: text})
 			}
 		}}
 		n, stop := running(t, o, func(*Event) error {
@@ -80,7 +80,7 @@ func TestNoLoopOfProblemReports(t *testing.T) {
 			}
 			return &rejectedError{errors.New("404")} // one of two back ends
 		}, "a", "b")
-		n.Add(Event{ID: "x", Time: time.Now(), Kind: sink.Role})
+		n.Add(Event{ID: "x", Time: time.Now(), Kind: notifyconf.Role})
 		time.Sleep(10 * time.Minute)
 		if got := troubles.Load(); got == 0 || got > 4*11 {
 			t.Errorf("%d events in ten minutes, from %d attempts", got, tries.Load())
@@ -123,8 +123,8 @@ func TestDeadConnection(t *testing.T) {
 		pass(c, b)
 	})
 	ca := filetest.Temp(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))
-	w := newWebhook(&sink.Webhook{URL: "https://" + l.Addr().String() + "/", CA: ca}, "x")
-	list := []*Event{{ID: "1", Kind: sink.Role, Time: time.Now()}}
+	w := newWebhook(&notifyconf.Webhook{URL: "https://" + l.Addr().String() + "/", CA: ca}, "x")
+	list := []*Event{{ID: "1", Kind: notifyconf.Role, Time: time.Now()}}
 	if err := try(t.Context(), 10*time.Second, w, list); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
@@ -29,9 +29,9 @@ func runRecipe(t *testing.T, section, argument, url, director, state string) err
 		t.Fatalf("no user (%v), or the recipe would leave this host:%s", err, text)
 	}
 	e := event(`pool "shop" is $(down) ` + strings.Repeat("x", 2000))
-	e.Kind, e.Key, e.State, e.Director, e.Time = sink.Incident, "pool/shop", state, director, time.Now().Add(time.Minute)
+	e.Kind, e.Key, e.State, e.Director, e.Time = notifyconf.Incident, "pool/shop", state, director, time.Now().Add(time.Minute)
 	e.Level = map[string]slog.Level{Open: slog.LevelWarn, Worse: slog.LevelError}[state]
-	s := script{set: &sink.Script{Command: []string{"/bin/sh", "-c", text, "recipe", argument}, User: me.Username}}
+	s := script{set: &notifyconf.Script{Command: []string{"/bin/sh", "-c", text, "recipe", argument}, User: me.Username}}
 	return s.send(t.Context(), []*Event{e})
 }
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // envPrefix is the prefix of the environment variables for programs. DROVER_DIRECTOR, which the command line reads, must not have it.
@@ -17,7 +17,7 @@ const envPrefix = "DROVER_EVENT_"
 
 // script runs a program for each event. Exit status 0 means that it has accepted the event.
 type script struct {
-	set      *sink.Script
+	set      *notifyconf.Script
 	response string
 }
 
@@ -54,6 +54,6 @@ func (s *script) send(ctx context.Context, list []*Event) error {
 		}
 		return err
 	}
-	s.response = plaintext.Line(cmd.Words(), program.MaxWords)
+	s.response = phrase.Line(cmd.Words(), program.MaxWords)
 	return nil
 }

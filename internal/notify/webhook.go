@@ -19,9 +19,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/conf/secrets"
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 
 // webhook posts events, one at a time.
 type webhook struct {
-	set     *sink.Webhook
+	set     *notifyconf.Webhook
 	version string
 
 	// Used only by the sending goroutine; tests of a sink use their own clients.
@@ -42,7 +42,7 @@ type webhook struct {
 	response string
 }
 
-func newWebhook(s *sink.Webhook, version string) *webhook {
+func newWebhook(s *notifyconf.Webhook, version string) *webhook {
 	return &webhook{set: s, version: version}
 }
 
@@ -126,7 +126,7 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		if err != nil {
 			return err
 		}
-		req.Header.Set(sink.SignatureHeader, Signature(key, body))
+		req.Header.Set(notifyconf.SignatureHeader, Signature(key, body))
 	}
 	resp, err := client.Do(req)
 	if err != nil {
@@ -158,8 +158,8 @@ func (w *webhook) secrets() []string {
 // responseText returns the status and the first line of a webhook's response.
 func responseText(resp *http.Response, body []byte) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-	text := plaintext.Line(resp.Status, maxShown)
-	if line = plaintext.Line(line, maxShown); line != "" {
+	text := phrase.Line(resp.Status, maxShown)
+	if line = phrase.Line(line, maxShown); line != "" {
 		text += ": " + line
 	}
 	return text

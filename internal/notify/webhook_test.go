@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
@@ -31,7 +31,7 @@ func write(t *testing.T, content string, mode os.FileMode) string {
 }
 
 func event(text string) *Event {
-	return &Event{ID: "d1-7-1", Time: time.Unix(1, 2), Director: "d1", Cluster: "lab", Kind: sink.Health, Text: text, Service: "web", Server: "web1", State: "down"}
+	return &Event{ID: "d1-7-1", Time: time.Unix(1, 2), Director: "d1", Cluster: "lab", Kind: notifyconf.Health, Text: text, Service: "web", Server: "web1", State: "down"}
 }
 
 func TestWebhookPosts(t *testing.T) {
@@ -43,7 +43,7 @@ func TestWebhookPosts(t *testing.T) {
 		w.WriteHeader(http.StatusAccepted)
 	}))
 	defer srv.Close()
-	set := &sink.Webhook{URL: srv.URL + "/x?y=z", Headers: []string{"Authorization: Bearer abc", "X-Team: lb"}, SecretFile: write(t, "top secret\nrest", 0o600)}
+	set := &notifyconf.Webhook{URL: srv.URL + "/x?y=z", Headers: []string{"Authorization: Bearer abc", "X-Team: lb"}, SecretFile: write(t, "top secret\nrest", 0o600)}
 	if err := newWebhook(set, "1.2").send(t.Context(), []*Event{event("hello")}); err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestWebhookResponses(t *testing.T) {
 		"/fails":   {err: "responded 500 Internal Server Error: because [31m"},
 		"/busy":    {err: "responded 503 Service Unavailable: because [31m"},
 	} {
-		w := newWebhook(&sink.Webhook{URL: srv.URL + path}, "")
+		w := newWebhook(&notifyconf.Webhook{URL: srv.URL + path}, "")
 		err := w.send(t.Context(), []*Event{event("x")})
 		if err == nil && w.reply() != "200 OK: thanks" {
 			t.Errorf("%s: reply %q", path, w.reply())
@@ -130,7 +130,7 @@ func TestWebhookWithCA(t *testing.T) {
 	srv.StartTLS()
 	defer srv.Close()
 	ca := write(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})), 0o644)
-	with := newWebhook(&sink.Webhook{URL: srv.URL, CA: ca}, "")
+	with := newWebhook(&notifyconf.Webhook{URL: srv.URL, CA: ca}, "")
 	for range 2 {
 		if err := with.send(t.Context(), []*Event{event("x")}); err != nil {
 			t.Error(err)
@@ -141,7 +141,7 @@ func TestWebhookWithCA(t *testing.T) {
 	if err := with.send(t.Context(), []*Event{event("x")}); err == nil || !strings.Contains(err.Error(), "contains no PEM certificate") || with.client != first {
 		t.Errorf("with another file: %v", err)
 	}
-	err := newWebhook(&sink.Webhook{URL: srv.URL}, "").send(t.Context(), []*Event{event("x")})
+	err := newWebhook(&notifyconf.Webhook{URL: srv.URL}, "").send(t.Context(), []*Event{event("x")})
 	if err == nil || !strings.Contains(err.Error(), "certificate") || strings.Contains(err.Error(), srv.URL) {
 		t.Errorf("without: %v", err)
 	}
@@ -152,13 +152,13 @@ func TestWebhookLimits(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-release }))
 	defer srv.Close()
 	defer close(release)
-	err := try(t.Context(), 50*time.Millisecond, newWebhook(&sink.Webhook{URL: srv.URL}, ""), []*Event{event("x")})
+	err := try(t.Context(), 50*time.Millisecond, newWebhook(&notifyconf.Webhook{URL: srv.URL}, ""), []*Event{event("x")})
 	if err == nil || err.Error() != "no response after 50ms" {
 		t.Errorf("got %v", err)
 	}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := try(over, time.Minute, newWebhook(&sink.Webhook{URL: srv.URL}, ""), []*Event{event("x")}); !errors.Is(err, context.Canceled) {
+	if err := try(over, time.Minute, newWebhook(&notifyconf.Webhook{URL: srv.URL}, ""), []*Event{event("x")}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -174,7 +174,7 @@ func TestSecretFiles(t *testing.T) {
 		if b, err := readSecret(path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %q, %v, want %s", path, b, err, want)
 		}
-		err := newWebhook(&sink.Webhook{URL: "http://127.0.0.1:1/", SecretFile: path}, "").send(t.Context(), []*Event{event("x")})
+		err := newWebhook(&notifyconf.Webhook{URL: "http://127.0.0.1:1/", SecretFile: path}, "").send(t.Context(), []*Event{event("x")})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: sent, %v", path, err)
 		}
@@ -190,7 +190,7 @@ func TestSecretFiles(t *testing.T) {
 		}
 	}
 	for content, want := range map[string]bool{"s3cret\n": false, "s3 cret\r\n": false, "s3cret \n": true, "\ts3cret": true} {
-		warning, err := CheckFiles(&sink.Sink{Webhook: &sink.Webhook{SecretFile: write(t, content, 0o600)}})
+		warning, err := CheckFiles(&notifyconf.Sink{Webhook: &notifyconf.Webhook{SecretFile: write(t, content, 0o600)}})
 		if err != nil || (warning != nil) != want {
 			t.Errorf("%q: %v, %v", content, warning, err)
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Kind is an entry of the catalogue.
@@ -76,7 +76,7 @@ func (k *Kind) Summarize(n int) string {
 	if k.Noun == "" {
 		return k.Phrase
 	}
-	return plaintext.Plural(n, k.Noun) + " " + k.Phrase
+	return phrase.Plural(n, k.Noun) + " " + k.Phrase
 }
 
 // OfValidity returns the kind for a warning about a certificate that is still valid, or not.

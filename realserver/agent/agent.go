@@ -18,8 +18,8 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/agent/configcheck"
+	"github.com/drover-lb/drover/realserver/arpproof"
 	"github.com/drover-lb/drover/realserver/kernel"
-	"github.com/drover-lb/drover/realserver/proof"
 	"github.com/drover-lb/drover/realserver/splice"
 	"github.com/drover-lb/drover/realserver/tunnel"
 )
@@ -79,7 +79,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	}
 	tunnels := tunnel.New(filepath.Join(dir, "gue-ports.json"))
 	defer tunnels.Leave(o.Log)
-	prover := proof.New(o.Log)
+	prover := arpproof.New(o.Log)
 	defer prover.Close()
 	a, err := realserver.New(realserver.Options{
 		Kernel:    k,

@@ -24,7 +24,7 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/keyfile"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 	"github.com/drover-lb/drover/realserver/splice"
 )
 
@@ -103,8 +103,8 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 	for {
 		began := time.Now()
-		left, example := 0, local.Connection{}
-		err := m.eachConnection(vips, func(c local.Connection) {
+		left, example := 0, listening.Connection{}
+		err := m.eachConnection(vips, func(c listening.Connection) {
 			if c.Live() {
 				left, example = left+1, c
 			}

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 // serveRecall sends the connections of this host to a director, which corrects its kernel's table with them.
@@ -36,7 +36,7 @@ func (m *member) serveRecall(ctx context.Context, from string, request []byte) (
 
 // recall lists the requested connections, including those of containers. Whenever the response has limit of them, shorten must remove some.
 func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recalled)) (out gossip.Recalled, err error) {
-	sockets, err := local.OpenSockets()
+	sockets, err := listening.OpenSockets()
 	if err != nil {
 		return out, err
 	}
@@ -50,7 +50,7 @@ func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recall
 			addrs = append(addrs, at.Addr())
 		}
 	}
-	add := func(c local.Connection) {
+	add := func(c listening.Connection) {
 		x := gossip.Connection{Client: c.Client, Virtual: c.Local, Closed: c.ClientClosed(), HeardMS: c.Heard.Milliseconds()}
 		if vips[c.Local.Addr()] {
 			out.Connections = append(out.Connections, x)
@@ -65,8 +65,8 @@ func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recall
 		return out, err
 	}
 	translated := make(map[uint16]bool)
-	err = local.EachTranslation(addrs, func(f local.Translated) {
-		if f.Protocol == local.TCP && vips[f.Local.Addr()] {
+	err = listening.EachTranslation(addrs, func(f listening.Translated) {
+		if f.Protocol == listening.TCP && vips[f.Local.Addr()] {
 			translated[f.Local.Port()] = true
 		}
 		if f.State != 0 {
@@ -84,8 +84,8 @@ func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recall
 }
 
 // eachConnection calls f for the TCP connections to VIPs, including spliced ones and those of containers. m is nil outside a cluster.
-func (m *member) eachConnection(vips []netip.Addr, f func(local.Connection)) error {
-	sockets, err := local.OpenSockets()
+func (m *member) eachConnection(vips []netip.Addr, f func(listening.Connection)) error {
+	sockets, err := listening.OpenSockets()
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (m *member) eachConnection(vips []netip.Addr, f func(local.Connection)) err
 	} else {
 		err = sockets.EachConnection(vips, f)
 	}
-	return cmp.Or(err, local.EachTranslation(vips, func(t local.Translated) {
+	return cmp.Or(err, listening.EachTranslation(vips, func(t listening.Translated) {
 		if t.State != 0 {
 			f(t.Connection)
 		}

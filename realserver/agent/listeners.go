@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/host/flowset"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 const (
@@ -22,13 +22,13 @@ const (
 // listenerTracker finds services that have lost their listener. It excludes those that still get new flows through destination NAT, as the
 // sockets of this host say nothing about them.
 type listenerTracker struct {
-	local.Tracker
-	translations func([]netip.Addr, func(local.Translated)) error
+	listening.Tracker
+	translations func([]netip.Addr, func(listening.Translated)) error
 	searched     time.Time
 	cost         time.Duration // of that search
 	changed      time.Time     // when a listener was last lost or found
-	lost         map[local.Service]lostListener
-	down         map[local.Service]string
+	lost         map[listening.Service]lostListener
+	down         map[listening.Service]string
 }
 
 // lostListener is the moment when a service lost its listener.
@@ -37,8 +37,8 @@ type lostListener struct {
 	clients flowset.Set // of its translated flows, which remain for minutes after a container has stopped
 }
 
-// step is like [local.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
-func (t *listenerTracker) step(services []local.Service, listeners []local.Listener, own netip.Addr) (map[local.Service]string, bool) {
+// step is like [listening.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
+func (t *listenerTracker) step(services []listening.Service, listeners []listening.Listener, own netip.Addr) (map[listening.Service]string, bool) {
 	now := time.Now()
 	down, changed := t.Step(services, listeners)
 	if changed {
@@ -52,7 +52,7 @@ func (t *listenerTracker) step(services []local.Service, listeners []local.Liste
 		down, _ = t.Step(services, listeners)
 	}
 	down = maps.Clone(down)
-	maps.DeleteFunc(down, func(s local.Service, _ string) bool {
+	maps.DeleteFunc(down, func(s listening.Service, _ string) bool {
 		return len(t.lost[s].clients) > 0 && now.Sub(t.lost[s].when) < translationGrace
 	})
 	changed = !maps.Equal(down, t.down)
@@ -61,9 +61,9 @@ func (t *listenerTracker) step(services []local.Service, listeners []local.Liste
 }
 
 // search forgets the services that have had a new translated flow since they lost their listener.
-func (t *listenerTracker) search(down map[local.Service]string, own netip.Addr, now time.Time) {
+func (t *listenerTracker) search(down map[listening.Service]string, own netip.Addr, now time.Time) {
 	before := t.lost
-	t.lost, t.searched = make(map[local.Service]lostListener), now
+	t.lost, t.searched = make(map[listening.Service]lostListener), now
 	if len(down) == 0 {
 		return
 	}
@@ -76,7 +76,7 @@ func (t *listenerTracker) search(down map[local.Service]string, own netip.Addr, 
 		}
 		t.lost[s] = lost
 	}
-	_ = t.translations(addrs, func(f local.Translated) { // without them, the sockets are the only evidence
+	_ = t.translations(addrs, func(f listening.Translated) { // without them, the sockets are the only evidence
 		for s, lost := range t.lost {
 			if f.Protocol != s.Protocol || f.Local != s.At && f.Local != netip.AddrPortFrom(own, s.At.Port()) {
 				continue

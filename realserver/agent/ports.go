@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/realserver"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 const (
@@ -23,14 +23,14 @@ const (
 
 // watchPorts reports the ports of lists on which this host does not listen, until ctx ends. Checks only cover the lowest one.
 func (m *member) watchPorts(ctx context.Context, cfg func() *realserver.Config) {
-	sockets, err := local.OpenSockets()
+	sockets, err := listening.OpenSockets()
 	if err != nil {
 		return // watchServices logs it
 	}
 	defer sockets.Close()
 	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
-	var lists [][]local.Service
+	var lists [][]listening.Service
 	var w portWatch
 	for {
 		if len(lists) == 0 {
@@ -62,17 +62,17 @@ func (m *member) watchPorts(ctx context.Context, cfg func() *realserver.Config) 
 }
 
 // portLists returns the port lists that the live directors announce for pools.
-func (m *member) portLists(pools []string) (out [][]local.Service) {
+func (m *member) portLists(pools []string) (out [][]listening.Service) {
 	for r, d := range gossip.DirectorRecord.All(m.node) {
 		for _, pool := range pools {
 			for _, texts := range d.PortLists[pool] {
-				var list []local.Service
+				var list []listening.Service
 				for _, text := range texts {
 					if s, ok := parseService(text); ok {
 						list = append(list, s)
 					}
 				}
-				if r.State == cluster.Alive && !slices.ContainsFunc(out, func(o []local.Service) bool { return slices.Equal(o, list) }) {
+				if r.State == cluster.Alive && !slices.ContainsFunc(out, func(o []listening.Service) bool { return slices.Equal(o, list) }) {
 					out = append(out, list)
 				}
 			}
@@ -82,7 +82,7 @@ func (m *member) portLists(pools []string) (out [][]local.Service) {
 }
 
 // otherListener returns the name of another live server that listens on a port; "" if there is none.
-func (m *member) otherListener(s local.Service) string {
+func (m *member) otherListener(s listening.Service) string {
 	for name, open := range gossip.PortsRecord.Alive(m.node) {
 		if name != m.node.Name() && slices.Contains(open, s.String()) {
 			return name
@@ -93,16 +93,16 @@ func (m *member) otherListener(s local.Service) string {
 
 // portWatch finds the closed ports of lists.
 type portWatch struct {
-	opened map[local.Service]bool // the host has listened on them
-	closed map[local.Service]int  // consecutive steps
+	opened map[listening.Service]bool // the host has listened on them
+	closed map[listening.Service]int  // consecutive steps
 }
 
 // step returns the open ports of the host self, and the problems. A closed port is one if the host has listened on it, or another server
 // does. It is not while all ports of its list are closed: then checks fail, or the host forwards the ports to a container.
-func (w *portWatch) step(self string, lists [][]local.Service, listeners []local.Listener,
-	other func(local.Service) string) (open []string, problems []problem.Problem) {
-	opened, closed := make(map[local.Service]bool), make(map[local.Service]int)
-	listens := func(s local.Service) bool { return s.Served(listeners) }
+func (w *portWatch) step(self string, lists [][]listening.Service, listeners []listening.Listener,
+	other func(listening.Service) string) (open []string, problems []problem.Problem) {
+	opened, closed := make(map[listening.Service]bool), make(map[listening.Service]int)
+	listens := func(s listening.Service) bool { return s.Served(listeners) }
 	for _, list := range lists {
 		some := slices.ContainsFunc(list, listens)
 		for _, s := range list {
@@ -115,7 +115,7 @@ func (w *portWatch) step(self string, lists [][]local.Service, listeners []local
 		}
 	}
 	w.opened, w.closed = opened, closed
-	for _, s := range slices.SortedFunc(maps.Keys(closed), func(a, b local.Service) int { return cmp.Compare(a.String(), b.String()) }) {
+	for _, s := range slices.SortedFunc(maps.Keys(closed), func(a, b listening.Service) int { return cmp.Compare(a.String(), b.String()) }) {
 		if closed[s] < closedRuns {
 			continue
 		}

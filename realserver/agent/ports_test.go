@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 func TestClosedPortOfAList(t *testing.T) {
@@ -25,15 +25,15 @@ func TestClosedPortOfAList(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			at := func(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr("2001:db8::1"), port) }
-			lists := [][]local.Service{{{Protocol: local.UDP, At: at(80)}, {Protocol: local.UDP, At: at(443)}}}
+			lists := [][]listening.Service{{{Protocol: listening.UDP, At: at(80)}, {Protocol: listening.UDP, At: at(443)}}}
 			var w portWatch
 			var problems []gossip.Problem
 			step := func(ports []uint16) {
-				var listeners []local.Listener
+				var listeners []listening.Listener
 				for _, port := range ports {
-					listeners = append(listeners, local.Listener{Protocol: local.UDP, At: at(port)})
+					listeners = append(listeners, listening.Listener{Protocol: listening.UDP, At: at(port)})
 				}
-				_, problems = w.step("web1", lists, listeners, func(local.Service) string { return c.other })
+				_, problems = w.step("web1", lists, listeners, func(listening.Service) string { return c.other })
 			}
 			step(c.before)
 			for range c.steps {

@@ -22,8 +22,8 @@ import (
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
+	"github.com/drover-lb/drover/realserver/arpproof"
 	"github.com/drover-lb/drover/realserver/kernel"
-	"github.com/drover-lb/drover/realserver/proof"
 )
 
 // silentHost has a VIP on lo, and never responds for it.
@@ -64,9 +64,9 @@ func (h *silentHost) Apply([]sysctl.Row) ([]sysctl.Change, error) { return nil, 
 func (h *silentHost) Repair() ([]sysctl.Change, error)            { return nil, nil }
 func (h *silentHost) Restore() ([]sysctl.Change, error)           { return nil, nil }
 
-func (h *silentHost) Prove(_ context.Context, i proof.Interface, addrs []netip.Addr) (out []proof.Verdict) {
+func (h *silentHost) Prove(_ context.Context, i arpproof.Interface, addrs []netip.Addr) (out []arpproof.Verdict) {
 	for _, a := range addrs {
-		out = append(out, proof.Verdict{Addr: a, Interface: i.Name, Result: proof.Silent})
+		out = append(out, arpproof.Verdict{Addr: a, Interface: i.Name, Result: arpproof.Silent})
 	}
 	return out
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 // checkInterval is how often the services of this host are checked: the kernel does not report the end of a listener.
@@ -25,15 +25,15 @@ const checkInterval = gossip.HeartbeatStep
 func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Config) {
 	ticker := time.NewTicker(checkInterval)
 	ticker.Stop() // until a director announces a service
-	sockets, err := local.OpenSockets()
+	sockets, err := listening.OpenSockets()
 	if err != nil {
 		problem.DaemonFault.Log(m.log, "cannot check the services of this host", err)
 	} else {
 		defer sockets.Close()
 	}
-	tracker := listenerTracker{translations: local.EachTranslation}
-	var checked, unchecked, services []local.Service // services has both
-	next := time.Time{}                              // next heartbeat
+	tracker := listenerTracker{translations: listening.EachTranslation}
+	var checked, unchecked, services []listening.Service // services has both
+	next := time.Time{}                                  // next heartbeat
 	ticking := false
 	for {
 		select {
@@ -84,7 +84,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 }
 
 // setDown records which services are down, and publishes them. checked has the services with health checks.
-func (m *member) setDown(down map[local.Service]string, checked []local.Service) {
+func (m *member) setDown(down map[listening.Service]string, checked []listening.Service) {
 	withChecks, without := make(map[string]string), make(map[string]string)
 	for s, why := range down {
 		if slices.Contains(checked, s) {
@@ -143,20 +143,20 @@ const maxHeartbeat = 1000
 
 // services returns the services of pools that directors announce, or last while no live director has a specification: distributors still
 // use the results.
-func (m *member) services(last []local.Service, pools ...string) []local.Service {
+func (m *member) services(last []listening.Service, pools ...string) []listening.Service {
 	return m.announcedServices(last, pools, true)
 }
 
 // uncheckedServices is like services for those without health checks.
-func (m *member) uncheckedServices(last []local.Service, pools []string) []local.Service {
+func (m *member) uncheckedServices(last []listening.Service, pools []string) []listening.Service {
 	return m.announcedServices(last, pools, false)
 }
 
-func (m *member) announcedServices(last []local.Service, pools []string, checked bool) (out []local.Service) {
+func (m *member) announcedServices(last []listening.Service, pools []string, checked bool) (out []listening.Service) {
 	if len(pools) == 0 {
 		return nil
 	}
-	seen := make(map[local.Service]bool)
+	seen := make(map[listening.Service]bool)
 	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if r.State != cluster.Alive || d.Spec.Hash == "" {
 			continue
@@ -178,13 +178,13 @@ func (m *member) announcedServices(last []local.Service, pools []string, checked
 }
 
 // parseService parses a service such as "TCP 192.0.2.10:80". Services with other protocols, or for all ports, are not checked here.
-func parseService(text string) (s local.Service, ok bool) {
+func parseService(text string) (s listening.Service, ok bool) {
 	protocol, at, _ := strings.Cut(text, " ")
 	switch protocol {
 	case "TCP":
-		s.Protocol = local.TCP
+		s.Protocol = listening.TCP
 	case "UDP":
-		s.Protocol = local.UDP
+		s.Protocol = listening.UDP
 	}
 	var err error
 	s.At, err = netip.ParseAddrPort(at)

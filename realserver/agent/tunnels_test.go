@@ -13,7 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/realserver"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 func TestTunnelsOfDirectors(t *testing.T) {
@@ -52,24 +52,24 @@ func TestSecondAddress(t *testing.T) {
 // A service that moves into a container loses its listener, but is not down. One whose container has stopped is.
 func TestListenerOfContainer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		web := local.Service{Protocol: local.TCP, At: netip.MustParseAddrPort("192.0.2.10:80")}
-		listening := []local.Listener{{Protocol: local.TCP, At: web.At}}
-		var flows []local.Translated
+		web := listening.Service{Protocol: listening.TCP, At: netip.MustParseAddrPort("192.0.2.10:80")}
+		listening := []listening.Listener{{Protocol: listening.TCP, At: web.At}}
+		var flows []listening.Translated
 		connect := func(unanswered bool) {
 			client := netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), uint16(len(flows)))
-			flows = append(flows, local.Translated{Protocol: local.TCP, Unanswered: unanswered,
-				Connection: local.Connection{Client: client, Local: web.At}})
+			flows = append(flows, listening.Translated{Protocol: listening.TCP, Unanswered: unanswered,
+				Connection: listening.Connection{Client: client, Local: web.At}})
 		}
-		tracker := listenerTracker{translations: func(_ []netip.Addr, visit func(local.Translated)) error {
+		tracker := listenerTracker{translations: func(_ []netip.Addr, visit func(listening.Translated)) error {
 			for _, f := range flows {
 				visit(f)
 			}
 			return nil
 		}}
-		step := func(listeners []local.Listener, wantDown int, wantChange bool) {
+		step := func(listeners []listening.Listener, wantDown int, wantChange bool) {
 			t.Helper()
 			time.Sleep(translationGrace)
-			if down, changed := tracker.step([]local.Service{web}, listeners, netip.Addr{}); len(down) != wantDown || changed != wantChange {
+			if down, changed := tracker.step([]listening.Service{web}, listeners, netip.Addr{}); len(down) != wantDown || changed != wantChange {
 				t.Errorf("down: %v, changed: %t", down, changed)
 			}
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
-	"github.com/drover-lb/drover/realserver/proof"
+	"github.com/drover-lb/drover/realserver/arpproof"
 )
 
 // callTimeout limits each netlink request.
@@ -54,8 +54,8 @@ type Link struct {
 }
 
 // Proof converts the link to the type that package proof uses.
-func (l Link) Proof(name string) proof.Interface {
-	return proof.Interface{Index: l.Index, Name: name, MAC: l.MAC, Own: l.Own}
+func (l Link) Proof(name string) arpproof.Interface {
+	return arpproof.Interface{Index: l.Index, Name: name, MAC: l.MAC, Own: l.Own}
 }
 
 // Kernel is a connection to the network namespace in which it was opened. It is safe for concurrent use.

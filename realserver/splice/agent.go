@@ -27,7 +27,7 @@ import (
 	"github.com/drover-lb/drover/internal/directreturn"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/internal/host/tcpsockets"
-	"github.com/drover-lb/drover/realserver/local"
+	"github.com/drover-lb/drover/realserver/listening"
 )
 
 const (
@@ -242,12 +242,12 @@ func (a *Agent) tickle(list []tcpsockets.Flow) {
 	}
 }
 
-// EachConnection is like [local.Sockets.EachConnection], but spliced connections replace their sockets. a may be nil.
-func (a *Agent) EachConnection(sockets *local.Sockets, addrs []netip.Addr, visit func(local.Connection)) error {
+// EachConnection is like [listening.Sockets.EachConnection], but spliced connections replace their sockets. a may be nil.
+func (a *Agent) EachConnection(sockets *listening.Sockets, addrs []netip.Addr, visit func(listening.Connection)) error {
 	if a == nil {
 		return sockets.EachConnection(addrs, visit)
 	}
-	err := sockets.EachConnection(addrs, func(c local.Connection) {
+	err := sockets.EachConnection(addrs, func(c listening.Connection) {
 		if !a.forwards(&c) {
 			visit(c)
 		}
@@ -259,7 +259,7 @@ func (a *Agent) EachConnection(sockets *local.Sockets, addrs []netip.Addr, visit
 }
 
 // forwards reports whether the connection of a socket is spliced.
-func (a *Agent) forwards(c *local.Connection) bool {
+func (a *Agent) forwards(c *listening.Connection) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.forwarder == nil {
@@ -276,14 +276,14 @@ func (a *Agent) forwards(c *local.Connection) bool {
 }
 
 // forwarded returns the spliced connections to some addresses.
-func (a *Agent) forwarded(vips []netip.Addr) []local.Connection {
+func (a *Agent) forwarded(vips []netip.Addr) []listening.Connection {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w, now := a.forwarder, sinceBoot()
 	if w == nil {
 		return nil
 	}
-	var forwarded []local.Connection
+	var forwarded []listening.Connection
 	for _, f := range w.byID {
 		if !f.over.IsZero() || !slices.Contains(vips, f.Client.to().Addr()) {
 			continue
@@ -291,13 +291,13 @@ func (a *Agent) forwarded(vips []netip.Addr) []local.Connection {
 		if w.refresh(f); f.State != active {
 			continue
 		}
-		c := local.Connection{Client: f.Client.from(), Local: f.Client.to(), State: local.Established}
+		c := listening.Connection{Client: f.Client.from(), Local: f.Client.to(), State: listening.Established}
 		c.Heard = time.Since(f.role.advanced) // a director on the server's host sends no packets here
 		if f.LastPacket != 0 {
 			c.Heard = min(c.Heard, max(now-time.Duration(f.LastPacket), 0))
 		}
 		if f.ClientFIN != 0 {
-			c.State = local.CloseWait
+			c.State = listening.CloseWait
 		}
 		forwarded = append(forwarded, c)
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -62,7 +63,7 @@ func Request(ctx context.Context, node *cluster.Node, name string) (*api.Examina
 		return nil, admin.Refuse(http.StatusNotFound, "the cluster has no node %.100q (drover members lists them)", name)
 	}
 	if err != nil {
-		return nil, admin.Refuse(http.StatusServiceUnavailable, "%s", plaintext.Cause(err))
+		return nil, admin.Refuse(http.StatusServiceUnavailable, "%s", phrase.Cause(err))
 	}
 	return &out, nil
 }
@@ -94,7 +95,7 @@ func runDoctor(ctx context.Context, path string) ([]byte, error) {
 	if err := command.Start(); err != nil {
 		return nil, err
 	}
-	out, err := plaintext.ReadAll(pipe, "the output", maxOutput)
+	out, err := textfile.ReadAll(pipe, "the output", maxOutput)
 	late := ctx.Err() != nil
 	if err != nil {
 		cancel()

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -120,7 +120,7 @@ func listed(intro string, names []string) string {
 	if len(names) == 0 {
 		return "there are none"
 	}
-	return intro + " " + plaintext.List(names, 10)
+	return intro + " " + phrase.List(names, 10)
 }
 
 // AddService appends a service.

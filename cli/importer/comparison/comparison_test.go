@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/cli/importer/haproxy"
 	"github.com/drover-lb/drover/cli/importer/nginx"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -30,7 +30,7 @@ const requestsPerConfiguration = 60
 type oldProxy struct {
 	name     string
 	args     func(file string) []string
-	read     func(file string) (*site.Site, error)
+	read     func(file string) (*proxymodel.Site, error)
 	generate func(c choice, dir string) string
 	// connections is true if the configurations do not read requests. Some requests then use TLS.
 	connections bool
@@ -60,7 +60,7 @@ func TestHAProxy(t *testing.T) {
 type tally struct{ configurations, exact, rejected, requests, usual, refusals, equal, forwarded, closed int }
 
 // reportsRepeated reports whether the import names the one exception to the first property: a field that the request repeats.
-func reportsRepeated(s *site.Site, r request) bool {
+func reportsRepeated(s *proxymodel.Site, r request) bool {
 	return slices.ContainsFunc(s.Report(), func(note importer.Note) bool {
 		seen := map[string]bool{}
 		return slices.ContainsFunc(r.fields, func(field string) bool {
@@ -169,7 +169,7 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 		}
 	}
 	differs := slices.ContainsFunc(s.Report(), func(note importer.Note) bool {
-		return note.Outcome != importer.Translated && !slices.ContainsFunc(s.Closures, func(c site.Closure) bool { return c.Explains(note) })
+		return note.Outcome != importer.Translated && !slices.ContainsFunc(s.Closures, func(c proxymodel.Closure) bool { return c.Explains(note) })
 	})
 	if n.configurations++; !differs && len(s.Closures) == 0 {
 		n.exact++
@@ -177,7 +177,7 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 	for i, r := range requests {
 		// An import rejects an invalid reported address at a rule on the proxy's network.
 		r.unusual = r.unusual || after[i].status == http.StatusBadRequest && slices.Contains(r.fields, "X-Who: mallory") &&
-			slices.ContainsFunc(s.Listeners, func(l *site.Listener) bool { return l.ClientHeader == "X-Who" })
+			slices.ContainsFunc(s.Listeners, func(l *proxymodel.Listener) bool { return l.ClientHeader == "X-Who" })
 		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" && !reportsRepeated(s, r) {
 			return fmt.Sprintf("%s\nrequest %+v\nbefore %+v\nafter  %+v\n%s", why, r, before[i], after[i], text)
 		}
@@ -185,7 +185,7 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 	return ""
 }
 
-func runNew(t *testing.T, s *site.Site, requests []request) ([]byte, []outcome, error) {
+func runNew(t *testing.T, s *proxymodel.Site, requests []request) ([]byte, []outcome, error) {
 	text, f, err := s.Document()
 	if err != nil {
 		return text, nil, err

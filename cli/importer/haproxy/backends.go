@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // selectBackend evaluates the use_backend lines in order, and then the default.
-func (t *translator) selectBackend(uses []*line, s state) site.Rules {
+func (t *translator) selectBackend(uses []*line, s state) proxymodel.Rules {
 	if len(uses) == 0 {
 		return t.defaultBackend(s)
 	}
@@ -20,27 +20,27 @@ func (t *translator) selectBackend(uses []*line, s state) site.Rules {
 	l.done()
 	words, c, err := splitRule(l.words)
 	if err = cmp.Or(err, l.err); err != nil && !errors.Is(err, errConditionalBlock) {
-		return site.Close(l.st, err)
+		return proxymodel.Close(l.st, err)
 	}
-	if rules, ok := t.byUsers(c, l, s, func(s state) site.Rules { return t.selectBackend(uses, s) }); ok {
+	if rules, ok := t.byUsers(c, l, s, func(s state) proxymodel.Rules { return t.selectBackend(uses, s) }); ok {
 		return rules
 	}
 	s.line = l
 	percent, c, random := randomShare(c, s)
 	holds := t.test(c, l, s)
 	if err != nil {
-		holds = holds.And(site.Unknown(l.st, err))
+		holds = holds.And(proxymodel.Unknown(l.st, err))
 	}
-	use := func() site.Rules { return t.dynamicBackend(l, (&line{words: words}).word(1), s) }
+	use := func() proxymodel.Rules { return t.dynamicBackend(l, (&line{words: words}).word(1), s) }
 	if random {
 		rules := use()
 		if len(rules) != 1 || rules[0].Pool == "" || holds.Causes() != nil {
-			return site.Close(l.st, errors.New("a random share can only lead to a backend without conditions"))
+			return proxymodel.Close(l.st, errors.New("a random share can only lead to a backend without conditions"))
 		}
 		l.st.Approximate("a hash of the client's address selects the share, so a client always gets the same backend")
-		holds = holds.And(site.Percent(percent, rules[0].Pool))
+		holds = holds.And(proxymodel.Percent(percent, rules[0].Pool))
 	}
-	return site.Branch(holds, use, func() site.Rules { return t.selectBackend(uses[1:], s) })
+	return proxymodel.Branch(holds, use, func() proxymodel.Rules { return t.selectBackend(uses[1:], s) })
 }
 
 // randomShare returns the percentage of a term such as { rand(100) lt 10 }, and the condition without it.
@@ -55,7 +55,7 @@ func randomShare(c condition, s state) (percent float64, others condition, ok bo
 	return min(max(n, 0), size) * 100 / size, others, true
 }
 
-func (t *translator) defaultBackend(s state) site.Rules {
+func (t *translator) defaultBackend(s state) proxymodel.Rules {
 	if l := t.front.last("default_backend"); l != nil {
 		l.done()
 		return t.useBackend(l, l.word(1), s)
@@ -67,11 +67,11 @@ func (t *translator) defaultBackend(s state) site.Rules {
 	if t.http && t.front.mode() != "http" {
 		t.front.line.st.Approximate("clients without a backend get 503, as a distributor closes no connection without a response")
 	}
-	return t.respond(s, nil, site.Answer{Status: 503})
+	return t.respond(s, nil, proxymodel.Answer{Status: 503})
 }
 
 // dynamicBackend returns the rules for the name of a backend, which may have one sample. If no backend has it, the default applies.
-func (t *translator) dynamicBackend(l *line, format string, s state) site.Rules {
+func (t *translator) dynamicBackend(l *line, format string, s state) proxymodel.Rules {
 	parts := formatPart.FindAllStringIndex(format, -1)
 	if parts == nil {
 		return t.useBackend(l, format, s)
@@ -82,13 +82,13 @@ func (t *translator) dynamicBackend(l *line, format string, s state) site.Rules 
 	resolved, _, _, _ := s.resolve(x)
 	if len(parts) > 1 || !ok || resolved.fetch == "hdr" && !resolved.isHost() || resolved.fetch == "cook" ||
 		strings.HasPrefix(resolved.fetch, "url") {
-		return site.Close(l.st, errors.New("the name of a backend can have one sample, which must have a single value"))
+		return proxymodel.Close(l.st, errors.New("the name of a backend can have one sample, which must have a single value"))
 	}
 	x, table, err := t.lookupTable(x, before, after)
 	if err != nil {
-		return site.Close(l.st, err)
+		return proxymodel.Close(l.st, err)
 	}
-	use := func(value string) site.Rules {
+	use := func(value string) proxymodel.Rules {
 		if t.backends[before+value+after] == nil {
 			return t.defaultBackend(s)
 		}
@@ -96,7 +96,7 @@ func (t *translator) dynamicBackend(l *line, format string, s state) site.Rules 
 	}
 	out := use(table.fallback)
 	for _, e := range slices.Backward(table.entries) {
-		out = site.Branch(t.match(x, e.matcher, s).Of(l.st), func() site.Rules { return use(e.value) }, func() site.Rules { return out })
+		out = proxymodel.Branch(t.match(x, e.matcher, s).Of(l.st), func() proxymodel.Rules { return use(e.value) }, func() proxymodel.Rules { return out })
 	}
 	return out
 }
@@ -149,7 +149,7 @@ func (t *translator) lookupTable(x sample, before, after string) (_ sample, tabl
 
 // specificity orders the keys of the maps in which the longest match applies.
 func specificity(how, key string) int {
-	if p, err := site.ParseNetwork(key); how == "ip" && err == nil {
+	if p, err := proxymodel.ParseNetwork(key); how == "ip" && err == nil {
 		return p.Bits()
 	} else if how == "beg" {
 		return len(key)
@@ -158,59 +158,59 @@ func specificity(how, key string) int {
 }
 
 // useBackend returns the rules for the requests to a backend.
-func (t *translator) useBackend(by *line, name string, s state) site.Rules {
+func (t *translator) useBackend(by *line, name string, s state) proxymodel.Rules {
 	b := t.backends[name]
 	s.by = by
 	switch {
 	case b == nil:
-		return site.Close(by.st, fmt.Errorf("the backend %s is missing", name))
+		return proxymodel.Close(by.st, fmt.Errorf("the backend %s is missing", name))
 	case b.mode() == "http" && !t.http:
-		return site.Close(by.st, errors.New("a listener cannot have both HTTP and TCP backends"))
+		return proxymodel.Close(by.st, errors.New("a listener cannot have both HTTP and TCP backends"))
 	case b == t.front:
 		s.backend = b
 		return t.selectServer(b.own("use-server"), s)
 	}
 	s.proxy, s.backend = b, b
-	return t.proxyRules(s, func(s state) site.Rules { return t.selectServer(b.own("use-server"), s) })
+	return t.proxyRules(s, func(s state) proxymodel.Rules { return t.selectServer(b.own("use-server"), s) })
 }
 
 // selectServer evaluates the use-server lines in order.
-func (t *translator) selectServer(uses []*line, s state) site.Rules {
+func (t *translator) selectServer(uses []*line, s state) proxymodel.Rules {
 	if len(uses) == 0 {
 		return t.forward(s, "")
 	}
 	l := uses[0]
 	_, c, err := splitRule(l.words)
 	if err = cmp.Or(err, l.err); err != nil {
-		return site.Close(l.st, err)
+		return proxymodel.Close(l.st, err)
 	}
 	l.st.Approximate("the server has a pool of its own, so no other replaces it while it is down")
-	return site.Branch(t.test(c, l, s), func() site.Rules { return t.forward(s, l.word(1)) },
-		func() site.Rules { return t.selectServer(uses[1:], s) })
+	return proxymodel.Branch(t.test(c, l, s), func() proxymodel.Rules { return t.forward(s, l.word(1)) },
+		func() proxymodel.Rules { return t.selectServer(uses[1:], s) })
 }
 
 // forward returns the rules that pass a request to the selected backend, or to only one of its servers.
-func (t *translator) forward(s state, server string) site.Rules {
+func (t *translator) forward(s state, server string) proxymodel.Rules {
 	b := t.backend(s.backend, server)
 	if b.causes == nil && b.pool == "" {
-		return t.respond(s, nil, site.Answer{Status: 503})
+		return t.respond(s, nil, proxymodel.Answer{Status: 503})
 	}
-	a := site.Action{Settings: site.Settings{Pool: b.pool}, By: s.by.st}
+	a := proxymodel.Action{Settings: proxymodel.Settings{Pool: b.pool}, By: s.by.st}
 	if t.http {
 		t.closeAfterRequests(s.backend, b.pool)
 		a.Request, a.Rewrite, a.MaxBodySize = t.clientFields(s).requestChanges(), s.path, s.limits.MaxBodySize
 		a.Compression, a.ErrorPages = cmp.Or(compression(s.backend), compression(t.front)), b.pages
 	}
 	a.Timeout, a.Timeouts = s.timeouts.server.timeout(), t.routeTimeouts(s)
-	rules := t.finish(s, a, site.Do)
+	rules := t.finish(s, a, proxymodel.Do)
 	if b.causes != nil {
-		return site.CloseFor(b.causes).WithDraft(rules).Map(func(a *site.Action) { a.From = s.backend.notes })
+		return proxymodel.CloseFor(b.causes).WithDraft(rules).Map(func(a *proxymodel.Action) { a.From = s.backend.notes })
 	}
 	return rules
 }
 
 // compression returns which responses of a proxy are compressed.
-func compression(p *section) *site.Compression {
+func compression(p *section) *proxymodel.Compression {
 	algorithms := cmp.Or(p.last("compression", "algo"), p.last("compression", "algo-res"))
 	if algorithms == nil {
 		return nil
@@ -236,5 +236,5 @@ func compression(p *section) *site.Compression {
 	if len(types) == 0 {
 		types = []string{"*/*"}
 	}
-	return site.Gzip(types, 0, listed.statement())
+	return proxymodel.Gzip(types, 0, listed.statement())
 }

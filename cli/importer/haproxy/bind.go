@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // bind is an address on which a frontend listens.
@@ -21,14 +21,14 @@ type bind struct {
 	address string
 	port    int
 	implied bool // the IPv4 side of a socket for both families
-	causes  []site.Cause
+	causes  []proxymodel.Cause
 
 	ssl, proxied, v6only, strictSNI bool
-	certificates                    []site.Certificate
+	certificates                    []proxymodel.Certificate
 	ca, crl, verify, minVersion     string
 }
 
-func (b *bind) fail(err error) { b.causes = append(b.causes, site.Cause{By: b.st, Err: err}) }
+func (b *bind) fail(err error) { b.causes = append(b.causes, proxymodel.Cause{By: b.st, Err: err}) }
 
 // binds returns the addresses of all frontends.
 func (t *translator) binds() (out []*bind) {
@@ -50,7 +50,7 @@ func (t *translator) binds() (out []*bind) {
 			if other := first[key]; b.implied == implied && other == nil {
 				first[key] = b
 			} else if b.implied == implied && other.section != b.section {
-				other.causes = append(other.causes, site.Cause{By: b.st, Err: errors.New("two sections listen on this address")})
+				other.causes = append(other.causes, proxymodel.Cause{By: b.st, Err: errors.New("two sections listen on this address")})
 			}
 		}
 	}
@@ -68,13 +68,13 @@ func (t *translator) bindLine(s *section, l *line, addresses string, options []s
 		}
 		address, first, last, err := bindAddress(text)
 		if err != nil {
-			closed := &site.Listener{Addresses: []string{address}, Port: first}
-			t.site.CloseListener(closed, site.Cause{By: l.st, Err: cmp.Or(l.err, err)})
+			closed := &proxymodel.Listener{Addresses: []string{address}, Port: first}
+			t.site.CloseListener(closed, proxymodel.Cause{By: l.st, Err: cmp.Or(l.err, err)})
 			continue
 		}
 		for b.port = first; b.port <= last; b.port++ {
 			if b.address, b.implied = "0.0.0.0", true; address == "::" && !b.v6only {
-				t.site.AddCaveat(site.MappedAddresses)
+				t.site.AddCaveat(proxymodel.MappedAddresses)
 				out = append(out, new(b))
 			}
 			b.address, b.implied = address, false
@@ -145,12 +145,12 @@ func (t *translator) bindOptions(b *bind, options []string) {
 	}
 	if b.ssl && b.certificates == nil {
 		b.st.Approximate("the configuration names no certificate: replace site.pem")
-		b.certificates = []site.Certificate{{Cert: "site.pem", Key: "site.pem"}}
+		b.certificates = []proxymodel.Certificate{{Cert: "site.pem", Key: "site.pem"}}
 	}
 	if b.verifies() && b.ca == "" {
 		b.fail(errors.New("verify needs ca-file"))
 	} else if b.verifies() {
-		site.NoteAuthorities(b.ca, b.st)
+		proxymodel.NoteAuthorities(b.ca, b.st)
 	}
 }
 
@@ -197,7 +197,7 @@ func (t *translator) bindValue(b *bind, w, value string) bool {
 		b.ca = t.below("ca-base", value)
 	case "crl-file":
 		b.crl = t.below("ca-base", value)
-		b.st.Approximate(site.RevocationCaveat)
+		b.st.Approximate(proxymodel.RevocationCaveat)
 	case "verify":
 		b.verify = value
 	case "ca-ignore-err", "crt-ignore-err":
@@ -220,11 +220,11 @@ func (t *translator) bindValue(b *bind, w, value string) bool {
 
 func (b *bind) verifies() bool { return b.ssl && b.verify != "" && b.verify != "none" }
 
-func (b *bind) clientAuth() []site.ClientAuth {
+func (b *bind) clientAuth() []proxymodel.ClientAuth {
 	if !b.verifies() {
 		return nil
 	}
-	return []site.ClientAuth{{CA: b.ca, CRL: b.crl, Mode: map[string]string{"optional": "optional"}[b.verify]}}
+	return []proxymodel.ClientAuth{{CA: b.ca, CRL: b.crl, Mode: map[string]string{"optional": "optional"}[b.verify]}}
 }
 
 func (t *translator) certificateList(b *bind, file string) {
@@ -276,13 +276,13 @@ func (t *translator) addCertificates(b *bind, arg string) {
 		files = []string{filepath.Join(path, "site.pem")}
 	}
 	for _, f := range files {
-		c := site.Certificate{Cert: f, Key: f}
+		c := proxymodel.Certificate{Cert: f, Key: f}
 		if exists(f + ".key") {
 			c.Key += ".key"
 		}
-		site.NoteRenewal(f, b.st)
+		proxymodel.NoteRenewal(f, b.st)
 		if b.certificates != nil {
-			site.NoteSelection(f, b.st)
+			proxymodel.NoteSelection(f, b.st)
 		}
 		b.certificates = append(b.certificates, c)
 	}
@@ -294,8 +294,8 @@ func exists(path string) bool {
 }
 
 // requireServerName translates strict-sni, with the names that the certificates have now.
-func (t *translator) requireServerName(rules site.Rules) site.Rules {
-	b, known := t.bind, site.Never
+func (t *translator) requireServerName(rules proxymodel.Rules) proxymodel.Rules {
+	b, known := t.bind, proxymodel.Never
 	for _, c := range b.certificates {
 		names := namesOf(c.Cert)
 		if names == nil {
@@ -303,20 +303,20 @@ func (t *translator) requireServerName(rules site.Rules) site.Rules {
 			return rules
 		}
 		for _, name := range names {
-			v := site.Value{Text: name}
+			v := proxymodel.Value{Text: name}
 			if rest, ok := strings.CutPrefix(name, "*."); ok {
-				v = site.Value{Match: site.Below, Text: rest}
+				v = proxymodel.Value{Match: proxymodel.Below, Text: rest}
 			}
-			known = known.Or(site.TestServerName(v).Assumed())
+			known = known.Or(proxymodel.TestServerName(v).Assumed())
 		}
 	}
 	b.st.Approximate("for a name that no certificate has now, the handshake succeeds, and requests get 421")
-	return site.If(known.Not(), site.Do(site.Action{Settings: site.Settings{Answer: &site.Answer{Status: 421}}, By: b.st}), rules)
+	return proxymodel.If(known.Not(), proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: b.st}), rules)
 }
 
 // namesOf returns the host names of the first certificate in a file, or nil.
 func namesOf(file string) []string {
-	if c := site.ReadCertificate(file); c != nil {
+	if c := proxymodel.ReadCertificate(file); c != nil {
 		return append(c.DNSNames, c.Subject.CommonName)
 	}
 	return nil

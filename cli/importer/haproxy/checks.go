@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
@@ -21,7 +21,7 @@ var checkOptions = []string{
 var errCheck = errors.New("a distributor cannot run this check, which might decide which server is the primary")
 
 // checks translates the health checks of a backend. A check that is not translated completely closes it.
-func (t *translator) checks(r *reader, servers []server, p *site.Pool) {
+func (t *translator) checks(r *reader, servers []server, p *proxymodel.Pool) {
 	var option *line // the last one applies
 	for _, l := range r.inherited("option") {
 		if slices.Contains(checkOptions, l.word(1)) {
@@ -44,11 +44,11 @@ func (t *translator) checks(r *reader, servers []server, p *site.Pool) {
 		c := &p.Checks[i]
 		s.schedule(c, timeout)
 		c.SelectsRole = importer.SelectsRole(c.URI) ||
-			slices.ContainsFunc(c.Steps, func(x site.Step) bool { return importer.SelectsRole(x.Expect) })
+			slices.ContainsFunc(c.Steps, func(x proxymodel.Step) bool { return importer.SelectsRole(x.Expect) })
 	}
 	p.FailClosed = true
 	p.CloseWhenDown = slices.ContainsFunc(servers, func(s server) bool { return s.options["on-marked-down"] == "shutdown-sessions" })
-	if slices.ContainsFunc(p.Checks, func(c site.Check) bool { return c.Port != 0 }) { // which replaces the ports of the servers
+	if slices.ContainsFunc(p.Checks, func(c proxymodel.Check) bool { return c.Port != 0 }) { // which replaces the ports of the servers
 		for i := range p.Servers {
 			p.Servers[i].CheckPort = 0
 		}
@@ -78,7 +78,7 @@ func compareChecks(r *reader, first server, servers []server) {
 }
 
 // schedule sets the timing of a check.
-func (s server) schedule(c *site.Check, timeout *line) {
+func (s server) schedule(c *proxymodel.Check, timeout *line) {
 	duration := func(text string) time.Duration {
 		d, _ := parseDuration(text)
 		return min(max(d, checks.MinInterval), checks.MaxInterval)
@@ -93,12 +93,12 @@ func (s server) schedule(c *site.Check, timeout *line) {
 		c.Fall = min(n, checks.MaxRiseFall)
 	}
 	if c.Timeout < timeout.timeout() {
-		timeout.st.Differs("the timeout is " + site.FormatDuration(c.Timeout) + ", the limit for a check")
+		timeout.st.Differs("the timeout is " + proxymodel.FormatDuration(c.Timeout) + ", the limit for a check")
 	}
 	for i, option := range []string{"inter", "fastinter"} {
 		used := []time.Duration{c.Interval, c.FastInterval}[i]
 		if written, _ := parseDuration(s.options[option]); written != used {
-			s.written[option].Differs(option + " is " + site.FormatDuration(used) + ", the nearest value that a check accepts")
+			s.written[option].Differs(option + " is " + proxymodel.FormatDuration(used) + ", the nearest value that a check accepts")
 		}
 	}
 	for _, option := range []string{"rise", "fall"} {
@@ -119,8 +119,8 @@ func checkRules(b *section, keyword string) []*line {
 }
 
 // probes returns the checks without their timing.
-func (t *translator) probes(r *reader, option *line, s server) []site.Check {
-	c := site.Check{Type: "tcp"}
+func (t *translator) probes(r *reader, option *line, s server) []proxymodel.Check {
+	c := proxymodel.Check{Type: "tcp"}
 	encrypted := s.encryptsCheck()
 	switch option.word(1) {
 	case "":
@@ -146,10 +146,10 @@ func (t *translator) probes(r *reader, option *line, s server) []site.Check {
 	if encrypted {
 		t.encrypt(&c, s)
 	}
-	return []site.Check{c}
+	return []proxymodel.Check{c}
 }
 
-func (t *translator) encrypt(c *site.Check, s server) {
+func (t *translator) encrypt(c *proxymodel.Check, s server) {
 	c.Type = map[string]string{"http": "https", "tcp": "tls"}[c.Type]
 	c.Verify, c.ServerName = new(false), cmp.Or(c.ServerName, s.options["check-sni"])
 	if s.has("crt") {
@@ -159,7 +159,7 @@ func (t *translator) encrypt(c *site.Check, s server) {
 }
 
 // connect reads the options of a connect rule into a check, and reports whether it uses TLS.
-func connect(r *reader, l *line, c *site.Check, byDefault bool) (encrypted bool) {
+func connect(r *reader, l *line, c *proxymodel.Check, byDefault bool) (encrypted bool) {
 	for i := 2; i < len(l.words); i++ {
 		switch l.words[i] {
 		case "default":

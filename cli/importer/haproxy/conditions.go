@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // term is an ACL in a condition: a name, or the words of an anonymous one.
@@ -76,11 +76,11 @@ var predefined = map[string]string{
 }
 
 // test evaluates the condition of a line.
-func (t *translator) test(c condition, by *line, s state) site.Cond {
+func (t *translator) test(c condition, by *line, s state) proxymodel.Cond {
 	s.line = by
-	out := site.Never
+	out := proxymodel.Never
 	for _, all := range c.anyOf {
-		conjunction := site.Always
+		conjunction := proxymodel.Always
 		for _, x := range all {
 			conjunction = conjunction.And(t.testTerm(x, s))
 		}
@@ -92,16 +92,16 @@ func (t *translator) test(c condition, by *line, s state) site.Cond {
 	return out.Of(by.st)
 }
 
-func (t *translator) testTerm(x term, s state) site.Cond {
+func (t *translator) testTerm(x term, s state) proxymodel.Cond {
 	lines := s.definitions(x)
 	if lines == nil {
-		return site.Unknown(nil, fmt.Errorf("the ACL %s is not defined", x.name))
+		return proxymodel.Unknown(nil, fmt.Errorf("the ACL %s is not defined", x.name))
 	}
-	out := site.Never
+	out := proxymodel.Never
 	for _, l := range lines {
 		l.st.Done("")
 		if l.err != nil {
-			out = out.Or(site.Unknown(l.st, l.err))
+			out = out.Or(proxymodel.Unknown(l.st, l.err))
 		} else {
 			out = out.Or(t.criterion(l.from(2), s).Of(l.st))
 		}
@@ -119,9 +119,9 @@ type pattern struct {
 }
 
 // criterion evaluates a sample with its flags and patterns.
-func (t *translator) criterion(words []string, s state) site.Cond {
+func (t *translator) criterion(words []string, s state) proxymodel.Cond {
 	if len(words) == 0 {
-		return site.Unknown(nil, errIncomplete)
+		return proxymodel.Unknown(nil, errIncomplete)
 	}
 	x, how := parseSample(words[0])
 	m := matcher{how: how}
@@ -132,11 +132,11 @@ func (t *translator) criterion(words []string, s state) site.Cond {
 			fold = true
 		case flag == "-n":
 		case len(rest) < 2 || flag != "-m" && flag != "-u" && flag != "-f":
-			return site.Unknown(nil, errors.New("the ACL has an unknown or incomplete flag"))
+			return proxymodel.Unknown(nil, errors.New("the ACL has an unknown or incomplete flag"))
 		case flag == "-f":
 			list, err := t.patterns(rest[1])
 			if err != nil {
-				return site.Unknown(nil, err)
+				return proxymodel.Unknown(nil, err)
 			}
 			m.add(list, fold)
 			rest = rest[1:]

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 var timeUnits = map[string]time.Duration{
@@ -27,7 +27,7 @@ func parseDuration(s string) (time.Duration, error) {
 }
 
 // timeout returns the last word of a line as a timeout of a distributor, or 0 for its default.
-func (l *line) timeout() time.Duration { return l.timeoutUpTo(site.MaxTimeout) }
+func (l *line) timeout() time.Duration { return l.timeoutUpTo(proxymodel.MaxTimeout) }
 
 func (l *line) timeoutUpTo(longest time.Duration) time.Duration {
 	if l == nil {
@@ -38,5 +38,5 @@ func (l *line) timeoutUpTo(longest time.Duration) time.Duration {
 		l.st.Omit(err.Error() + "; the distributor's default applies")
 		return 0
 	}
-	return site.Timeout(d, longest, l.st)
+	return proxymodel.Timeout(d, longest, l.st)
 }

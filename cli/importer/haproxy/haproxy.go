@@ -4,16 +4,16 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // spellings matches the targets whose path has parameters, or encodes a character that needs no encoding. HAProxy compares both as is.
-const spellings = `^[^?]*(?:;|` + site.NeedlessEscape + `)`
+const spellings = `^[^?]*(?:;|` + proxymodel.NeedlessEscape + `)`
 
 // Read translates the file at path, or all files of a directory that end in .cfg.
-func Read(path string) (*site.Site, error) {
+func Read(path string) (*proxymodel.Site, error) {
 	t := &translator{
-		site: &site.Site{Source: path, Spellings: spellings}, global: &section{line: &line{}},
+		site: &proxymodel.Site{Source: path, Spellings: spellings}, global: &section{line: &line{}},
 		backends: map[string]*section{}, hashes: map[string]string{}, files: map[string][]string{},
 	}
 	list, err := t.load(path)
@@ -55,18 +55,18 @@ func Read(path string) (*site.Site, error) {
 // translator turns sections into a site.
 type translator struct {
 	loader
-	site      *site.Site
+	site      *proxymodel.Site
 	all       []*section
 	global    *section
-	closedAll []site.Cause // unknown lines in global
+	closedAll []proxymodel.Cause // unknown lines in global
 	backends  map[string]*section
 	hashes    map[string]string   // of plain passwords
 	files     map[string][]string // patterns by file name
 	logs      bool
 	pagePool  string
 
-	headerLimit   site.HeaderLimit
-	singleRequest []*site.Pool // see closeAfterRequests
+	headerLimit   proxymodel.HeaderLimit
+	singleRequest []*proxymodel.Pool // see closeAfterRequests
 
 	*frontend // whose rules are being built
 }
@@ -78,15 +78,15 @@ type frontend struct {
 	http      bool // the listener reads requests
 	budget    int  // rules that may still be evaluated
 	pools     map[poolKey]backend
-	pages     site.Fields
-	limits    map[*line]bool // rules that the listener enforces
-	setSource *line          // the rule that client_header replaces; may be nil
-	trusted   site.Proxies   // of setSource
+	pages     proxymodel.Fields
+	limits    map[*line]bool     // rules that the listener enforces
+	setSource *line              // the rule that client_header replaces; may be nil
+	trusted   proxymodel.Proxies // of setSource
 
 	// What the conditions have looked at.
 	readsHello, readsHostPort, readsHostCase bool
 	racing                                   *line // the first one that may read the ClientHello before it has arrived
-	ambiguities                              []site.Ambiguity
+	ambiguities                              []proxymodel.Ambiguity
 }
 
 // maxSteps limits the rules that are evaluated for one listener.
@@ -97,7 +97,7 @@ func (t *translator) listener(b *bind) {
 	s := b.section
 	t.frontend = &frontend{bind: b, front: s, http: t.readsRequests(s), budget: maxSteps, pools: map[poolKey]backend{},
 		limits: map[*line]bool{}}
-	l := &site.Listener{Addresses: []string{b.address}, Port: b.port, Protocol: site.TCP, From: []*site.Section{s.notes}, By: b.st}
+	l := &proxymodel.Listener{Addresses: []string{b.address}, Port: b.port, Protocol: proxymodel.TCP, From: []*proxymodel.Section{s.notes}, By: b.st}
 	causes := slices.Concat(t.closedAll, b.causes, t.frontendSettings(l))
 	if causes != nil {
 		t.site.CloseListener(l, causes...)
@@ -106,10 +106,10 @@ func (t *translator) listener(b *bind) {
 	if t.http {
 		l.Rules = t.byHostSpelling()
 	} else if l.Rules = t.helloRules(); t.readsHello {
-		l.Protocol, l.Plain = site.TLS, t.frontendRules(state{})
+		l.Protocol, l.Plain = proxymodel.TLS, t.frontendRules(state{})
 	}
-	if b.ssl && l.Protocol == site.TLS {
-		t.site.CloseListener(l, site.Cause{By: b.st, Err: errors.New("decrypted data is not inspected; use ssl_fc_sni")})
+	if b.ssl && l.Protocol == proxymodel.TLS {
+		t.site.CloseListener(l, proxymodel.Cause{By: b.st, Err: errors.New("decrypted data is not inspected; use ssl_fc_sni")})
 		return
 	}
 	l.Ambiguities = t.ambiguities
@@ -129,7 +129,7 @@ func (t *translator) readsRequests(s *section) bool {
 }
 
 // frontendSettings translates the lines of the frontend that are not rules. It returns the reasons to have no listener.
-func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
+func (t *translator) frontendSettings(l *proxymodel.Listener) []proxymodel.Cause {
 	r, b := newReader(t.front), t.bind
 	for _, words := range [][]string{{"bind"}, {"default_backend"}, {"monitor-uri"}, {"monitor", "fail"}, {"unique-id-header"},
 		{"compression"}} {
@@ -145,13 +145,13 @@ func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
 	}
 	t.pages, l.MaxPerClient = t.errorPages(r), t.connectionLimit()
 	if t.http {
-		l.Protocol, l.HeaderLimit = site.HTTP, t.headerLimit
+		l.Protocol, l.HeaderLimit = proxymodel.HTTP, t.headerLimit
 		t.trustProxies(l)
 	}
 	if b.ssl {
 		l.Certificates, l.MinTLSVersion, l.ClientAuth = b.certificates, b.minVersion, b.clientAuth()
 		if t.http {
-			l.Protocol = site.HTTPS
+			l.Protocol = proxymodel.HTTPS
 		} else if slices.Contains(b.words, "alpn") {
 			b.st.Approximate("no protocol is negotiated; add alpn to the routes if all clients offer one")
 		}

@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // changeHeader translates the actions on header fields. A field whose new value has no translation is removed.
-func (r *rule) changeHeader(s state) site.Rules {
+func (r *rule) changeHeader(s state) proxymodel.Rules {
 	if s.inResponse && r.addsCookieAttributes() {
-		r.st.Omit(site.CookieAttributes)
+		r.st.Omit(proxymodel.CookieAttributes)
 		return r.next(s)
 	}
 	return r.editHeader(s)
@@ -27,57 +27,57 @@ var wholeCookie = regexp.MustCompile(`^\^?\(\^?(?:[\w=-]*\.[*+]|\(\?:\.\(\?![^()
 func (r *rule) addsCookieAttributes() bool {
 	attributes, keeps := strings.CutPrefix(r.arg(2), `\1`)
 	return strings.HasPrefix(r.verb, "replace-") && strings.EqualFold(r.arg(0), "Set-Cookie") && wholeCookie.MatchString(r.arg(1)) &&
-		keeps && site.IsCookieAttributes(attributes)
+		keeps && proxymodel.IsCookieAttributes(attributes)
 }
 
-func (r *rule) editHeader(s state) site.Rules {
-	e := edit{Header: site.Header{Op: site.OpSet, Name: r.arg(0)}}
+func (r *rule) editHeader(s state) proxymodel.Rules {
+	e := edit{Header: proxymodel.Header{Op: proxymodel.OpSet, Name: r.arg(0)}}
 	var err error
 	switch r.verb {
 	case "del-header":
-		e.Op = site.OpRemove
+		e.Op = proxymodel.OpRemove
 		if e.Name, err = removedNames(r.args); err != nil {
-			return site.Close(r.st, err)
+			return proxymodel.Close(r.st, err)
 		}
 	case "add-header":
-		e.Op = site.OpAdd
+		e.Op = proxymodel.OpAdd
 		fallthrough
 	case "set-header":
 		e.Value, err = r.format(r.arg(1), s)
 	default:
 		err = errors.New("a route cannot replace a part of a field")
 	}
-	if site.IsFraming(e.Name) {
+	if proxymodel.IsFraming(e.Name) {
 		r.st.Approximate("a distributor manages connections and the length of messages, and forwards upgrades such as WebSocket")
 		return r.next(s)
 	}
 	if err == nil {
-		err = site.CheckHeader(e.Header, !s.inResponse)
+		err = proxymodel.CheckHeader(e.Header, !s.inResponse)
 	}
 	if err != nil && s.inResponse && e.Matches("Location") {
-		r.st.Omit(err.Error() + "; " + site.KeepsLocation)
-		s.response = site.KeepLocationField(s.response)
+		r.st.Omit(err.Error() + "; " + proxymodel.KeepsLocation)
+		s.response = proxymodel.KeepLocationField(s.response)
 		return r.next(s)
 	}
 	return r.applyEdit(e, err, s)
 }
 
 // applyEdit continues with a change of a field. err is why its value has no translation, or nil.
-func (r *rule) applyEdit(e edit, err error, s state) site.Rules {
+func (r *rule) applyEdit(e edit, err error, s state) proxymodel.Rules {
 	e.unknown = err != nil
 	if e.unknown {
-		if strings.EqualFold(e.Name, "Host") || site.CheckHeader(site.Header{Op: site.OpRemove, Name: e.Name}, true) != nil {
-			return site.Close(r.st, err)
+		if strings.EqualFold(e.Name, "Host") || proxymodel.CheckHeader(proxymodel.Header{Op: proxymodel.OpRemove, Name: e.Name}, true) != nil {
+			return proxymodel.Close(r.st, err)
 		}
-		r.st.Omit(err.Error() + "; the field is " + map[bool]string{true: "not added", false: "removed"}[s.inResponse && e.Op == site.OpAdd])
+		r.st.Omit(err.Error() + "; the field is " + map[bool]string{true: "not added", false: "removed"}[s.inResponse && e.Op == proxymodel.OpAdd])
 	}
 	switch {
 	case !s.inResponse:
 		return r.next(s.edited(r.forwarded(e)))
 	case !e.unknown:
-		s.response = site.Apply(s.response, e.Header)
-	case e.Op != site.OpAdd:
-		s.response = site.Apply(s.response, site.Header{Op: site.OpRemove, Name: e.Name})
+		s.response = proxymodel.Apply(s.response, e.Header)
+	case e.Op != proxymodel.OpAdd:
+		s.response = proxymodel.Apply(s.response, proxymodel.Header{Op: proxymodel.OpRemove, Name: e.Name})
 	}
 	return r.next(s)
 }
@@ -104,21 +104,21 @@ func removedNames(args []string) (string, error) {
 
 // forwarded adapts a change of a field that describes the client. A distributor removes the client's own, and sets four of them.
 func (t *translator) forwarded(e edit) edit {
-	if !site.IsForwarded(e.Name) {
+	if !proxymodel.IsForwarded(e.Name) {
 		return e
 	}
 	if t.setSource != nil { // the fields of trusted proxies are kept
-		if e.Op == site.OpAdd && slices.ContainsFunc([]string{"X-Forwarded-Proto", "X-Forwarded-Host", "X-Forwarded-Port"}, e.Matches) {
-			e.Op = site.OpSet // otherwise the value would follow the distributor's own
+		if e.Op == proxymodel.OpAdd && slices.ContainsFunc([]string{"X-Forwarded-Proto", "X-Forwarded-Host", "X-Forwarded-Port"}, e.Matches) {
+			e.Op = proxymodel.OpSet // otherwise the value would follow the distributor's own
 			t.setSource.st.Differs("add-header replaces the " + e.Name + " of these proxies")
 		}
 		return e
 	}
 	scheme := map[bool]string{false: "http", true: "https"}[t.bind.ssl]
-	byDefault := map[string]string{"x-forwarded-for": "{client}", "x-forwarded-proto": scheme, "x-forwarded-host": site.HostWithPort}
-	e.implied = e.Op == site.OpRemove || !e.unknown && e.Value != "" && byDefault[strings.ToLower(e.Name)] == e.Value
-	if e.Op == site.OpAdd {
-		e.Op = site.OpSet
+	byDefault := map[string]string{"x-forwarded-for": "{client}", "x-forwarded-proto": scheme, "x-forwarded-host": proxymodel.HostWithPort}
+	e.implied = e.Op == proxymodel.OpRemove || !e.unknown && e.Value != "" && byDefault[strings.ToLower(e.Name)] == e.Value
+	if e.Op == proxymodel.OpAdd {
+		e.Op = proxymodel.OpSet
 	}
 	return e
 }
@@ -126,7 +126,7 @@ func (t *translator) forwarded(e edit) edit {
 // clientFields adds the fields of unique-id-header and of the options that describe the client.
 func (t *translator) clientFields(s state) state {
 	set := func(name, value string) {
-		s = s.edited(t.forwarded(edit{Header: site.Header{Op: site.OpSet, Name: name, Value: value}, unknown: value == ""}))
+		s = s.edited(t.forwarded(edit{Header: proxymodel.Header{Op: proxymodel.OpSet, Name: name, Value: value}, unknown: value == ""}))
 	}
 	if l := t.front.last("unique-id-header"); l != nil {
 		l.st.Approximate("the identifiers have the distributor's format")
@@ -162,8 +162,8 @@ var formatVariables = map[string]string{
 
 // format returns a log format with the placeholders of a distributor's file.
 func (r *rule) format(text string, s state) (out string, err error) {
-	if site.HasPlaceholder(formatPart.ReplaceAllString(text, " ")) {
-		return "", site.ErrBraces
+	if proxymodel.HasPlaceholder(formatPart.ReplaceAllString(text, " ")) {
+		return "", proxymodel.ErrBraces
 	}
 	out = formatPart.ReplaceAllStringFunc(strings.ReplaceAll(text, "?%[query]", "%HQ"), func(part string) string {
 		if part == "%%" {
@@ -215,7 +215,7 @@ func (r *rule) placeholder(x sample, s state) (_ string, ok bool) {
 		r.st.Approximate("the identifiers have the distributor's format")
 		return "{request_id}", ok
 	case "str":
-		return x.arg, ok && !site.HasPlaceholder(x.arg)
+		return x.arg, ok && !proxymodel.HasPlaceholder(x.arg)
 	}
 	return "", false
 }
@@ -240,9 +240,9 @@ func (r *rule) fieldPlaceholder(x sample, s state) (_ string, ok bool) {
 		if len(x.converters) > 0 {
 			r.st.Approximate("the letter case of the host is kept")
 		}
-		return site.HostWithPort, true
+		return proxymodel.HostWithPort, true
 	case x.fetch == "hdr":
 		r.st.Approximate("if the field is a list, the value is the whole list instead of its last item")
 	}
-	return "{header." + x.arg + "}", len(x.converters) == 0 && !site.IsForwarded(x.arg)
+	return "{header." + x.arg + "}", len(x.converters) == 0 && !proxymodel.IsForwarded(x.arg)
 }

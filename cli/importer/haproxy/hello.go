@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // HAProxy evaluates its rules as soon as it accepts a connection, and only waits for the ClientHello at a tcp-request content rule whose
@@ -15,10 +15,10 @@ var errRace = errors.New("HAProxy refuses these connections if their ClientHello
 	"the first tcp-request content rule wait for the ClientHello, such as with accept if { req.ssl_hello_type 1 }")
 
 // waiting marks the connections for which the frontend waits. Their outcome is the same as with an early ClientHello.
-var waiting = site.Action{Settings: site.Settings{Pool: "(waiting)"}}
+var waiting = proxymodel.Action{Settings: proxymodel.Settings{Pool: "(waiting)"}}
 
 // helloRules returns the rules for the connections that begin with a ClientHello. They refuse what HAProxy refuses at either timing.
-func (t *translator) helloRules() site.Rules {
+func (t *translator) helloRules() proxymodel.Rules {
 	rules := t.frontendRules(state{hello: true})
 	if !t.readsHello {
 		return rules
@@ -29,7 +29,7 @@ func (t *translator) helloRules() site.Rules {
 	}
 	t.bind.st.Approximate("HAProxy may evaluate a condition before the ClientHello has arrived, and a distributor always waits for it; " +
 		"a rule that matched only by chance now always applies")
-	return site.Restrict(rules, early, site.Cause{By: t.racing.st, Err: errRace})
+	return proxymodel.Restrict(rules, early, proxymodel.Cause{By: t.racing.st, Err: errRace})
 }
 
 // isHelloCriterion reports whether the line of an ACL reads the ClientHello.
@@ -41,7 +41,7 @@ func isHelloSample(text string) bool {
 }
 
 // awaitHello evaluates a rule before the ClientHello has arrived. then evaluates it for the connections for which HAProxy does not wait.
-func (t *translator) awaitHello(r *rule, c condition, s state, then step) site.Rules {
+func (t *translator) awaitHello(r *rule, c condition, s state, then step) proxymodel.Rules {
 	if !s.early || r.err != nil || !mayWait(r.line, s) {
 		return then(s)
 	}
@@ -49,14 +49,14 @@ func (t *translator) awaitHello(r *rule, c condition, s state, then step) site.R
 	if r.verb == "capture" && isHelloSample(r.arg(0)) {
 		waits = waits.Or(t.test(c, r.line, s))
 	}
-	return site.Branch(waits.Assumed(), func() site.Rules {
+	return proxymodel.Branch(waits.Assumed(), func() proxymodel.Rules {
 		if s.backend == nil {
-			return site.Do(waiting)
+			return proxymodel.Do(waiting)
 		}
 		late := s
 		late.early, late.hello = false, true
 		return then(late)
-	}, func() site.Rules { return then(s) })
+	}, func() proxymodel.Rules { return then(s) })
 }
 
 // readHello records that a condition depends on the ClientHello.
@@ -74,21 +74,21 @@ func mayWait(l *line, s state) bool {
 
 // undecided returns the connections for which a condition has no result without the ClientHello. HAProxy evaluates the terms of a
 // conjunction from left to right, and stops at the first one that is false or undecided.
-func (t *translator) undecided(c condition, s state) site.Cond {
-	open, holds := site.Never, site.Never
+func (t *translator) undecided(c condition, s state) proxymodel.Cond {
+	open, holds := proxymodel.Never, proxymodel.Never
 	for _, all := range c.anyOf {
-		reached := site.Always
+		reached := proxymodel.Always
 		for _, x := range all {
 			lines := s.definitions(x)
 			if !slices.ContainsFunc(lines, isHelloCriterion) {
 				reached = reached.And(t.testTerm(x, s))
 				continue
 			}
-			matches := site.Never
+			matches := proxymodel.Never
 			for _, l := range slices.DeleteFunc(slices.Clone(lines), isHelloCriterion) {
 				matches = matches.Or(t.criterion(l.from(2), s))
 			}
-			open, reached = open.Or(reached.And(matches.Not())), reached.And(matches).And(site.Constant(!x.negated))
+			open, reached = open.Or(reached.And(matches.Not())), reached.And(matches).And(proxymodel.Constant(!x.negated))
 		}
 		holds = holds.Or(reached)
 	}

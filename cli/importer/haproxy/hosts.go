@@ -3,7 +3,7 @@ package haproxy
 import (
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // hostSpelling is a class of Host fields. HAProxy compares the field as it is, whereas the host of a route ignores the port, a
@@ -17,28 +17,28 @@ const (
 )
 
 // byHostSpelling returns the rules for the requests to the frontend.
-func (t *translator) byHostSpelling() site.Rules {
+func (t *translator) byHostSpelling() proxymodel.Rules {
 	rules := t.frontendRules(state{})
-	field := func(e string) site.Cond {
-		return site.Test(site.KeyHeader, "Host", site.Value{Match: site.Regexp, Text: e})
+	field := func(e string) proxymodel.Cond {
+		return proxymodel.Test(proxymodel.KeyHeader, "Host", proxymodel.Value{Match: proxymodel.Regexp, Text: e})
 	}
 	if t.readsHostCase {
-		rules = site.If(field("[A-Z]"), t.frontendRules(state{host: hostWithUpper}), rules)
+		rules = proxymodel.If(field("[A-Z]"), t.frontendRules(state{host: hostWithUpper}), rules)
 	}
 	if t.readsHostPort || t.readsHostCase {
-		rules = site.If(field(`:|\.$`), t.frontendRules(state{host: hostWithPort}), rules)
+		rules = proxymodel.If(field(`:|\.$`), t.frontendRules(state{host: hostWithPort}), rules)
 	}
 	return rules
 }
 
 // matchHost returns the condition on the client's Host field.
-func (t *translator) matchHost(m matcher, s state, withoutPort bool) site.Cond {
-	var names []site.Value
+func (t *translator) matchHost(m matcher, s state, withoutPort bool) proxymodel.Cond {
+	var names []proxymodel.Value
 	others := matcher{how: m.how}
 	for _, p := range m.patterns {
 		v, ok := hostName(m.how, p)
 		switch {
-		case !ok, s.host == hostWithPort && withoutPort && !p.fold, s.host == hostWithUpper && !p.fold && v.Match == site.Below:
+		case !ok, s.host == hostWithPort && withoutPort && !p.fold, s.host == hostWithUpper && !p.fold && v.Match == proxymodel.Below:
 			others.patterns = append(others.patterns, p)
 		case s.host == hostWithPort && !withoutPort, s.host == hostWithUpper && !p.fold:
 		default:
@@ -46,22 +46,22 @@ func (t *translator) matchHost(m matcher, s state, withoutPort bool) site.Cond {
 			names = append(names, v)
 		}
 	}
-	return site.Test(site.KeyHost, "", names...).Or(others.text(func(values ...site.Value) site.Cond {
+	return proxymodel.Test(proxymodel.KeyHost, "", names...).Or(others.text(func(values ...proxymodel.Value) proxymodel.Cond {
 		if withoutPort {
-			values = embedded(site.Piece{Start: "^", End: "(?::|$)", Excluded: ":"}, values)
+			values = embedded(proxymodel.Piece{Start: "^", End: "(?::|$)", Excluded: ":"}, values)
 		}
-		return site.Test(site.KeyHeader, "Host", values...)
+		return proxymodel.Test(proxymodel.KeyHeader, "Host", values...)
 	}))
 }
 
 // hostName returns a pattern as the host of a route.
-func hostName(how string, p pattern) (_ site.Value, ok bool) {
-	v := site.Value{Text: p.text}
+func hostName(how string, p pattern) (_ proxymodel.Value, ok bool) {
+	v := proxymodel.Value{Text: p.text}
 	if p.fold {
 		v.Text = strings.ToLower(p.text)
 	}
 	if rest, below := strings.CutPrefix(v.Text, "."); below && how == "end" {
-		return site.Value{Match: site.Below, Text: rest}, site.IsHostName(rest)
+		return proxymodel.Value{Match: proxymodel.Below, Text: rest}, proxymodel.IsHostName(rest)
 	}
-	return v, (how == "" || how == "str") && site.IsHostName(v.Text)
+	return v, (how == "" || how == "str") && proxymodel.IsHostName(v.Text)
 }

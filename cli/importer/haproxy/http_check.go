@@ -7,13 +7,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // httpCheck translates option httpchk with its http-check rules, which must describe one request.
-func httpCheck(r *reader, option *line, byDefault bool) (c site.Check, encrypted bool) {
-	c, encrypted = site.Check{Type: "http", Method: "OPTIONS", URI: option.word(2)}, byDefault
+func httpCheck(r *reader, option *line, byDefault bool) (c proxymodel.Check, encrypted bool) {
+	c, encrypted = proxymodel.Check{Type: "http", Method: "OPTIONS", URI: option.word(2)}, byDefault
 	if len(option.words) > 3 {
 		c.Method, c.URI = option.word(2), option.word(3)
 	}
@@ -47,12 +47,12 @@ func httpCheck(r *reader, option *line, byDefault bool) (c site.Check, encrypted
 }
 
 // finishHTTPCheck omits the defaults of a check. An http check needs a path, so any other target, such as *, becomes a step.
-func finishHTTPCheck(c site.Check, option *line) site.Check {
+func finishHTTPCheck(c proxymodel.Check, option *line) proxymodel.Check {
 	if c.Body != "" && c.Status == nil { // HAProxy then ignores the status
 		c.Status = []string{"200-599"}
 	}
 	if c.URI != "" && c.URI[0] != '/' {
-		return site.Check{Type: "tcp", Port: c.Port, ServerTLS: c.ServerTLS, Steps: []site.Step{requestStep(c)}}
+		return proxymodel.Check{Type: "tcp", Port: c.Port, ServerTLS: c.ServerTLS, Steps: []proxymodel.Step{requestStep(c)}}
 	}
 	noteVersion(option, option.word(4))
 	c.Method, c.URI = omitDefault(c.Method, "GET"), omitDefault(c.URI, "/")
@@ -66,7 +66,7 @@ func noteVersion(l *line, version string) {
 }
 
 // requestStep returns the step that has the effect of an http check.
-func requestStep(c site.Check) site.Step {
+func requestStep(c proxymodel.Check) proxymodel.Step {
 	start := c.Method + " " + c.URI + " HTTP/1.0"
 	if c.Host != "" {
 		start = c.Method + " " + c.URI + " HTTP/1.1\r\nHost: " + c.Host + "\r\nConnection: close"
@@ -89,7 +89,7 @@ func requestStep(c site.Check) site.Step {
 	} else if body != "" {
 		expect += `(?s:.*\n\r?\n.*)(?:` + body + ")"
 	}
-	return site.Step{Send: checks.Escape(strings.Join(append([]string{start}, c.Headers...), "\r\n") + "\r\n\r\n"), Expect: expect}
+	return proxymodel.Step{Send: checks.Escape(strings.Join(append([]string{start}, c.Headers...), "\r\n") + "\r\n\r\n"), Expect: expect}
 }
 
 func omitDefault(value, byDefault string) string {
@@ -99,15 +99,15 @@ func omitDefault(value, byDefault string) string {
 	return value
 }
 
-func addField(c *site.Check, name, value string) {
+func addField(c *proxymodel.Check, name, value string) {
 	if strings.EqualFold(name, "Host") {
 		c.Host = value
-	} else if !site.IsFraming(name) {
+	} else if !proxymodel.IsFraming(name) {
 		c.Headers = append(c.Headers, name+": "+value)
 	}
 }
 
-func sendRequest(r *reader, l *line, c *site.Check) {
+func sendRequest(r *reader, l *line, c *proxymodel.Check) {
 	for i := 2; i < len(l.words); i += 2 {
 		switch value := l.word(i + 1); l.words[i] {
 		case "meth":
@@ -128,17 +128,17 @@ func sendRequest(r *reader, l *line, c *site.Check) {
 	}
 }
 
-func expectResponse(r *reader, l *line, c *site.Check) {
+func expectResponse(r *reader, l *line, c *proxymodel.Check) {
 	negated, kind, value := expectation(l)
 	switch {
-	case (kind == "status" || kind == "rstatus" && site.ValidRegexp(value)) && c.Status == nil:
+	case (kind == "status" || kind == "rstatus" && proxymodel.ValidRegexp(value)) && c.Status == nil:
 		if c.Status = statuses(kind, value, negated); c.Status == nil {
 			r.fail(l, errCheck)
 		}
 	case negated || c.Body != "":
 		r.fail(l, errCheck)
 	case kind == "string":
-		c.Body = site.Value{Match: site.Contains, Text: value}.Expression()
+		c.Body = proxymodel.Value{Match: proxymodel.Contains, Text: value}.Expression()
 	case kind == "rstring":
 		c.Body = value
 	default:
@@ -150,7 +150,7 @@ func expectResponse(r *reader, l *line, c *site.Check) {
 func statuses(kind, value string, negated bool) (out []string) {
 	good := func(n int) bool {
 		if kind == "rstatus" {
-			return site.Value{Match: site.Regexp, Text: value}.Matches(strconv.Itoa(n)) != negated
+			return proxymodel.Value{Match: proxymodel.Regexp, Text: value}.Matches(strconv.Itoa(n)) != negated
 		}
 		return slices.ContainsFunc(strings.Split(value, ","), func(part string) bool {
 			low, high, isRange := strings.Cut(part, "-")

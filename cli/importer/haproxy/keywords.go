@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // keyword returns the name under which the tables list a line. Options are listed as option:NAME.
@@ -17,7 +17,7 @@ func (l *line) keyword() string {
 }
 
 // harmless lists the lines that neither restrict nor change requests and responses, with the reason.
-var harmless = site.NewKeywords(map[string]string{
+var harmless = proxymodel.NewKeywords(map[string]string{
 	"mode enabled disabled description id node localpeer setenv presetenv default-path ca-base crt-base ssl-server-verify": "",
 	"daemon user group uid gid chroot pidfile master-worker mworker-max-reloads nbproc nbthread thread-group* cpu-map cpu-policy " +
 		"cpu-set numa-cpu-mapping bind-process ulimit-n fd-hard-limit strict-limits quiet debug zero-warning set-dumpable setcap " +
@@ -53,7 +53,7 @@ const streamsBodies = "request bodies are streamed; buffer_requests of a pool co
 
 // differing has the consequences of the lines that close nothing, but whose absence clients, servers or operators can notice. The report
 // lists the other harmless lines as not needed.
-var differing = site.NewKeywords(map[string]string{
+var differing = proxymodel.NewKeywords(map[string]string{
 	"maxconn maxsslconn fullconn":        "only memory and file descriptors limit the connections of clients",
 	"hash-type hash-preserve-affinity":   "hashes are consistent, with the distributor's function",
 	"option:http-buffer-request":         streamsBodies,
@@ -66,11 +66,11 @@ var differing = site.NewKeywords(map[string]string{
 	"retry-on":                           redispatches,
 	"tcp-response":                       "responses are not inspected",
 	"grace close-spread-time":            "timeouts: drain limits a stop",
-	"ssl-default-* ssl-dh-param-file":    site.OwnTLS,
+	"ssl-default-* ssl-dh-param-file":    proxymodel.OwnTLS,
 
 	"timeout:client-fin timeout:server-fin timeout:client-hs":                    "a distributor has no separate timeout for this phase",
 	"timeout:client timeout:http-request timeout:http-keep-alive timeout:tunnel": "no route or listener uses this value",
-	"http-reuse option:http-server-close max-keep-alive-queue":                   site.Reuses,
+	"http-reuse option:http-server-close max-keep-alive-queue":                   proxymodel.Reuses,
 
 	"log log-format* capture option:dontlog-normal": "all requests are logged to the journal, in the distributor's format",
 })
@@ -79,7 +79,7 @@ var differing = site.NewKeywords(map[string]string{
 var equivalent = []string{"option redispatch", "option http-keep-alive", "http-reuse always", "option clitcpka"}
 
 // omitted lists the lines that change the behaviour, but whose absence opens nothing, with the consequence.
-var omitted = site.NewKeywords(map[string]string{
+var omitted = proxymodel.NewKeywords(map[string]string{
 	"option:h1-case-adjust-*": "field names keep the letter case of their sender",
 	"ocsp-update.*":           "no OCSP responses are sent",
 	"email-alert":             "no mail is sent; notify: of the directors reports events",
@@ -93,14 +93,14 @@ var omitted = site.NewKeywords(map[string]string{
 })
 
 // ruleKeywords are evaluated in order for each request.
-var ruleKeywords = site.NewKeywords(map[string]string{
+var ruleKeywords = proxymodel.NewKeywords(map[string]string{
 	"tcp-request http-request http-response http-after-response redirect use_backend use-server stats": "",
 })
 
 // The known settings that apply to only one side of a proxy. Defaults and listen sections have both kinds.
 var (
-	frontendOnly = site.NewKeywords(map[string]string{"bind default_backend monitor monitor-uri unique-id-header": ""})
-	backendOnly  = site.NewKeywords(map[string]string{
+	frontendOnly = proxymodel.NewKeywords(map[string]string{"bind default_backend monitor monitor-uri unique-id-header": ""})
+	backendOnly  = proxymodel.NewKeywords(map[string]string{
 		"server server-template default-server balance cookie dynamic-cookie-key stick retries timeout:server timeout:connect " +
 			"retry-on timeout:queue timeout:check http-check tcp-check external-check tcp-response dispatch http-send-name-header use-fcgi-app " +
 			"option:httpchk option:smtpchk option:ssl-hello-chk option:tcp-check option:mysql-check option:pgsql-check " +
@@ -111,7 +111,7 @@ var (
 
 // finish returns why the section is closed: it has failed, or has a line that is neither translated nor known to be safe. otherSide
 // has the settings that the reader is not responsible for.
-func (r *reader) finish(otherSide site.Keywords) []site.Cause {
+func (r *reader) finish(otherSide proxymodel.Keywords) []proxymodel.Cause {
 	for s := r.section; s != nil; s = s.defaults {
 		if s.err != nil {
 			r.fail(s.line, s.err)
@@ -130,9 +130,9 @@ func (r *reader) finish(otherSide site.Keywords) []site.Cause {
 		case isOmitted:
 			l.st.Omit(consequence)
 		case keyword == "use-fcgi-app":
-			r.fail(l, site.ErrWebServer)
+			r.fail(l, proxymodel.ErrWebServer)
 		default:
-			r.fail(l, site.ErrUnknown)
+			r.fail(l, proxymodel.ErrUnknown)
 		}
 	}
 	return r.causes

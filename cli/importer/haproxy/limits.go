@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 var (
@@ -57,7 +57,7 @@ func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
 	}
 	if m, others := findCriterion(bodySize, c, s); m != nil && allowed(m) > 0 {
 		r.noteStatus("413")
-		return func(s state) site.Rules {
+		return func(s state) proxymodel.Rules {
 			if have, err := strconv.Atoi(s.limits.MaxBodySize); err != nil || allowed(m) < have {
 				s.limits.MaxBodySize = strconv.Itoa(allowed(m))
 			}
@@ -75,14 +75,14 @@ func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
 	}
 	r.noteStatus("429")
 	r.st.Approximate("approximated by a token bucket of the same size, which counts the requests that meet the other conditions")
-	return func(s state) site.Rules {
+	return func(s state) proxymodel.Rules {
 		if s.limits.RateLimit != nil {
-			return site.Close(r.st, errors.New("a route has one rate limit"))
+			return proxymodel.Close(r.st, errors.New("a route has one rate limit"))
 		}
 		if added, original := s.field(field); field != "" && (added != nil || !original) {
-			return site.Close(r.st, errors.New("a rate limit counts by the field that the client has sent, but an earlier rule changes it"))
+			return proxymodel.Close(r.st, errors.New("a rate limit counts by the field that the client has sent, but an earlier rule changes it"))
 		}
-		s.limits.RateLimit = &site.RateLimit{Rate: perUnit(allowed(m), period), Burst: allowed(m), By: r.st}
+		s.limits.RateLimit = &proxymodel.RateLimit{Rate: perUnit(allowed(m), period), Burst: allowed(m), By: r.st}
 		if field != "" {
 			s.limits.RateLimit.Key, s.limits.RateLimit.Name = "header", field
 			r.st.Approximate("requests without the field are limited by client, and the limit applies after authentication")
@@ -113,7 +113,7 @@ func (t *translator) trackedTable(p *section, m []string) (_ *section, field str
 			return nil, ""
 		}
 		key := lines[i].after("track-sc" + counter)
-		if f := trackedField.FindStringSubmatch(key); f != nil && !site.IsForwarded(f[1]) {
+		if f := trackedField.FindStringSubmatch(key); f != nil && !proxymodel.IsForwarded(f[1]) {
 			field = f[1]
 		} else if key != "src" {
 			return nil, ""
@@ -166,7 +166,7 @@ func (t *translator) connectionLimit() (limit int) {
 }
 
 // setTimeout translates set-timeout with a constant.
-func (r *rule) setTimeout(s state) site.Rules {
+func (r *rule) setTimeout(s state) proxymodel.Rules {
 	value := &line{words: []string{r.arg(1)}, st: r.st}
 	switch _, err := parseDuration(r.arg(1)); {
 	case err != nil || r.arg(0) != "server" && r.arg(0) != "tunnel":

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // matcher is the comparison of an ACL.
@@ -28,12 +28,12 @@ func (m *matcher) add(texts []string, fold bool) {
 }
 
 // text returns the condition on a text. test returns it for values that RE2 supports.
-func (m matcher) text(test func(values ...site.Value) site.Cond) site.Cond {
+func (m matcher) text(test func(values ...proxymodel.Value) proxymodel.Cond) proxymodel.Cond {
 	if m.how == "found" {
-		return test(site.Value{Match: site.Present})
+		return test(proxymodel.Value{Match: proxymodel.Present})
 	}
-	var values []site.Value
-	others := site.Never
+	var values []proxymodel.Value
+	others := proxymodel.Never
 	for _, p := range m.patterns {
 		v, err := m.value(p.text)
 		if p.fold {
@@ -41,9 +41,9 @@ func (m matcher) text(test func(values ...site.Value) site.Cond) site.Cond {
 		}
 		switch {
 		case err != nil:
-			return site.Unknown(nil, err)
-		case v.Match == site.Regexp && !site.ValidRegexp(v.Text):
-			others = others.Or(site.MatchPCRE(v.Text, nil, func(v site.Value) site.Cond { return test(v) }))
+			return proxymodel.Unknown(nil, err)
+		case v.Match == proxymodel.Regexp && !proxymodel.ValidRegexp(v.Text):
+			others = others.Or(proxymodel.MatchPCRE(v.Text, nil, func(v proxymodel.Value) proxymodel.Cond { return test(v) }))
 		default:
 			values = append(values, v)
 		}
@@ -54,39 +54,39 @@ func (m matcher) text(test func(values ...site.Value) site.Cond) site.Cond {
 	return test(values...).Or(others)
 }
 
-func (m matcher) value(text string) (site.Value, error) {
-	word := func(delimiters string) site.Value {
-		return site.Value{Match: site.Regexp, Text: "(?:^|[" + delimiters + "])" + regexp.QuoteMeta(strings.Trim(text, delimiters)) +
+func (m matcher) value(text string) (proxymodel.Value, error) {
+	word := func(delimiters string) proxymodel.Value {
+		return proxymodel.Value{Match: proxymodel.Regexp, Text: "(?:^|[" + delimiters + "])" + regexp.QuoteMeta(strings.Trim(text, delimiters)) +
 			"(?:[" + delimiters + "]|$)"}
 	}
-	kinds := map[string]site.Match{"": site.Exact, "str": site.Exact, "beg": site.Begins, "end": site.Ends, "sub": site.Contains,
-		"reg": site.Regexp}
+	kinds := map[string]proxymodel.Match{"": proxymodel.Exact, "str": proxymodel.Exact, "beg": proxymodel.Begins, "end": proxymodel.Ends, "sub": proxymodel.Contains,
+		"reg": proxymodel.Regexp}
 	switch kind, ok := kinds[m.how]; {
 	case ok:
-		return site.Value{Match: kind, Text: text}, nil
+		return proxymodel.Value{Match: kind, Text: text}, nil
 	case m.how == "dir":
 		return word("/?"), nil
 	case m.how == "dom":
 		return word("/?.:"), nil
 	}
-	return site.Value{}, fmt.Errorf("a route cannot compare a text by %s", m.how)
+	return proxymodel.Value{}, fmt.Errorf("a route cannot compare a text by %s", m.how)
 }
 
 // constant returns the condition on a fixed text.
-func (m matcher) constant(text string) site.Cond {
+func (m matcher) constant(text string) proxymodel.Cond {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && (m.how == "int" || m.how == "bool") {
 		return m.number(n)
 	}
-	return m.text(func(values ...site.Value) site.Cond {
-		return site.Constant(slices.ContainsFunc(values, func(v site.Value) bool { return v.Matches(text) }))
+	return m.text(func(values ...proxymodel.Value) proxymodel.Cond {
+		return proxymodel.Constant(slices.ContainsFunc(values, func(v proxymodel.Value) bool { return v.Matches(text) }))
 	})
 }
 
 // boolean returns the condition on a sample that is true or false.
-func (m matcher) boolean(c site.Cond) site.Cond {
+func (m matcher) boolean(c proxymodel.Cond) proxymodel.Cond {
 	switch {
 	case m.how == "found":
-		return site.Always
+		return proxymodel.Always
 	case m.how == "" || m.how == "bool": // HAProxy ignores the patterns
 		return c
 	}
@@ -118,27 +118,27 @@ func (m matcher) ranges() (out [][2]int64, ok bool) {
 }
 
 // number returns the condition on a fixed integer.
-func (m matcher) number(n int64) site.Cond {
+func (m matcher) number(n int64) proxymodel.Cond {
 	ranges, ok := m.ranges()
 	switch {
 	case m.how == "found":
-		return site.Always
+		return proxymodel.Always
 	case m.how == "bool":
-		return site.Constant(n != 0)
+		return proxymodel.Constant(n != 0)
 	case !ok:
-		return site.Unknown(nil, errors.New("the patterns are not integers"))
+		return proxymodel.Unknown(nil, errors.New("the patterns are not integers"))
 	}
-	return site.Constant(slices.ContainsFunc(ranges, func(r [2]int64) bool { return r[0] <= n && n <= r[1] }))
+	return proxymodel.Constant(slices.ContainsFunc(ranges, func(r [2]int64) bool { return r[0] <= n && n <= r[1] }))
 }
 
 // count returns the condition on the number of some items, if it only depends on whether there are any.
-func (m matcher) count(present site.Cond) site.Cond {
+func (m matcher) count(present proxymodel.Cond) proxymodel.Cond {
 	ranges, _ := m.ranges()
-	some := site.Unknown(nil, errors.New("a route cannot count fields"))
+	some := proxymodel.Unknown(nil, errors.New("a route cannot count fields"))
 	if slices.ContainsFunc(ranges, func(r [2]int64) bool { return r[0] <= 1 && r[1] == math.MaxInt64 }) {
-		some = site.Always
+		some = proxymodel.Always
 	} else if ranges != nil && !slices.ContainsFunc(ranges, func(r [2]int64) bool { return r[1] > 0 }) {
-		some = site.Never
+		some = proxymodel.Never
 	}
 	return present.And(some).Or(present.Not().And(m.number(0)))
 }
@@ -155,7 +155,7 @@ func (m matcher) networks() (out []netip.Prefix, err error) {
 				text = address + "/" + strconv.Itoa(bits)
 			}
 		}
-		network, err := site.ParseNetwork(text)
+		network, err := proxymodel.ParseNetwork(text)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not an address or a network", p.text)
 		}

@@ -10,15 +10,15 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/cli/importer/site"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // line is a directive.
 type line struct {
 	importer.Place
 	words []string
-	st    *site.Statement
+	st    *proxymodel.Statement
 	// err is set if it is not known whether the line applies, or what it contains.
 	err error
 }
@@ -102,7 +102,7 @@ func (ld *loader) load(path string) (out []*line, err error) {
 func isVisibleFile(e os.DirEntry) bool { return !e.IsDir() && !strings.HasPrefix(e.Name(), ".") }
 
 func readSource(path string) (*importer.Source, error) {
-	r, err := plaintext.Open(path)
+	r, err := textfile.Open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +228,7 @@ func (ld *loader) evaluate(l *line) (holds, known bool) {
 }
 
 // sections groups lines.
-func (ld *loader) sections(list []*line, s *site.Site) (out []*section) {
+func (ld *loader) sections(list []*line, s *proxymodel.Site) (out []*section) {
 	current := &section{line: &line{}, kind: "global"}
 	named := map[string]*section{}
 	var defaults *section

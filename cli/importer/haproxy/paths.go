@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 var (
@@ -17,13 +17,13 @@ var (
 )
 
 // changePath translates the actions that change the path.
-func (r *rule) changePath(s state) site.Rules {
+func (r *rule) changePath(s state) proxymodel.Rules {
 	next, err := r.rewrite()
 	if err != nil {
-		return site.Close(r.st, err)
+		return proxymodel.Close(r.st, err)
 	}
-	rewritten := func() site.Rules {
-		return s.path.Rewritten(next, r.st, func(p site.Path) site.Rules {
+	rewritten := func() proxymodel.Rules {
+		return s.path.Rewritten(next, r.st, func(p proxymodel.Path) proxymodel.Rules {
 			changed := s
 			changed.path = p
 			return r.next(changed)
@@ -32,31 +32,31 @@ func (r *rule) changePath(s state) site.Rules {
 	if next.Regexp == "" {
 		return rewritten()
 	}
-	matches := site.MatchPCRE(next.Regexp, r.st, func(v site.Value) site.Cond { return s.path.Test(v) }).Of(r.st)
+	matches := proxymodel.MatchPCRE(next.Regexp, r.st, func(v proxymodel.Value) proxymodel.Cond { return s.path.Test(v) }).Of(r.st)
 	if s.path.Changed() {
-		return site.Branch(matches, rewritten, func() site.Rules { return r.next(s) })
+		return proxymodel.Branch(matches, rewritten, func() proxymodel.Rules { return r.next(s) })
 	}
-	return site.BranchOnRewrite(matches, next, rewritten, func() site.Rules { return r.next(s) })
+	return proxymodel.BranchOnRewrite(matches, next, rewritten, func() proxymodel.Rules { return r.next(s) })
 }
 
 // rewrite returns the change that the action describes.
-func (r *rule) rewrite() (p site.Path, err error) {
+func (r *rule) rewrite() (p proxymodel.Path, err error) {
 	withQuery := !strings.HasSuffix(r.verb, "-path")
 	text := r.arg(0)
 	m := substitution.FindStringSubmatch(text)
 	switch {
 	case strings.HasPrefix(r.verb, "replace"):
-		p = site.Path{Regexp: text, To: backreference.ReplaceAllString(strings.ReplaceAll(r.arg(1), `\/`, "/"), "$${$1}")}
+		p = proxymodel.Path{Regexp: text, To: backreference.ReplaceAllString(strings.ReplaceAll(r.arg(1), `\/`, "/"), "$${$1}")}
 		if withQuery && !p.ReplacesPrefix() {
 			return p, errors.New("a route cannot rewrite path and query together; use replace-path")
 		}
-	case m != nil && !withQuery && site.ValidRegexp(m[1]) && !strings.Contains(m[1], "|"):
-		rest := site.Group(regexp.MustCompile(m[1]).NumSubexp() + 1)
-		p = site.Path{Regexp: m[1] + "(.*)$", To: backreference.ReplaceAllString(m[2], "$${$1}") + rest}
+	case m != nil && !withQuery && proxymodel.ValidRegexp(m[1]) && !strings.Contains(m[1], "|"):
+		rest := proxymodel.Group(regexp.MustCompile(m[1]).NumSubexp() + 1)
+		p = proxymodel.Path{Regexp: m[1] + "(.*)$", To: backreference.ReplaceAllString(m[2], "$${$1}") + rest}
 	case strings.Contains(text, "%[path]"):
-		p = site.Path{Regexp: "^/(.*)$", To: strings.ReplaceAll(text, "%[path]", "/"+site.Group(1)), DropQuery: withQuery}
+		p = proxymodel.Path{Regexp: "^/(.*)$", To: strings.ReplaceAll(text, "%[path]", "/"+proxymodel.Group(1)), DropQuery: withQuery}
 	default:
-		p = site.Path{To: text, DropQuery: withQuery}
+		p = proxymodel.Path{To: text, DropQuery: withQuery}
 	}
 	if withQuery && p.DropQuery {
 		p.To, p.Query, _ = strings.Cut(p.To, "?")

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // poolKey identifies the pool of a backend, or of one of its servers.
@@ -21,8 +21,8 @@ type poolKey struct {
 // backend is the translation of a backend's settings.
 type backend struct {
 	pool   string // "" if it has no server
-	pages  site.Fields
-	causes []site.Cause
+	pages  proxymodel.Fields
+	causes []proxymodel.Cause
 }
 
 // backend translates the lines of a backend that are not rules.
@@ -32,7 +32,7 @@ func (t *translator) backend(b *section, only string) backend {
 		return out
 	}
 	r := newReader(b)
-	p := site.Pool{Name: strings.TrimSuffix(b.name+"-"+only, "-"), At: b.Place, From: b.notes}
+	p := proxymodel.Pool{Name: strings.TrimSuffix(b.name+"-"+only, "-"), At: b.Place, From: b.notes}
 	servers := t.servers(r, only)
 	t.members(r, servers, &p)
 	t.checks(r, servers, &p)
@@ -46,7 +46,7 @@ func (t *translator) backend(b *section, only string) backend {
 	}
 	out := backend{pages: t.errorPages(r)}
 	for _, page := range t.pages {
-		if !slices.ContainsFunc(out.pages, func(f site.Field) bool { return f.Name == page.Name }) {
+		if !slices.ContainsFunc(out.pages, func(f proxymodel.Field) bool { return f.Name == page.Name }) {
 			out.pages = append(out.pages, page)
 		}
 	}
@@ -58,22 +58,22 @@ func (t *translator) backend(b *section, only string) backend {
 		var err error
 		out.pool, err = t.site.AddPool(p)
 		if err != nil && out.causes == nil {
-			out.causes = []site.Cause{{By: b.st, Err: err}}
+			out.causes = []proxymodel.Cause{{By: b.st, Err: err}}
 		}
 	}
 	t.pools[key] = out
 	return out
 }
 
-func (t *translator) poolOptions(r *reader, p *site.Pool) {
+func (t *translator) poolOptions(r *reader, p *proxymodel.Pool) {
 	r.takeAll("compression") // see forward
 	r.takeAll("option", "forwardfor")
 	r.takeAll("option", "originalto")
 	r.takeAll("retry-on")
 	r.takeAll("tcp-response", "inspect-delay")
-	p.ConnectTimeout = r.take("timeout", "connect").timeoutUpTo(site.MaxConnectTimeout)
+	p.ConnectTimeout = r.take("timeout", "connect").timeoutUpTo(proxymodel.MaxConnectTimeout)
 	p.QueueTimeout = r.take("timeout", "queue").timeout()
-	if p.QueueTimeout == 0 && slices.ContainsFunc(p.Servers, func(s site.Server) bool { return s.MaxConnections > 0 }) {
+	if p.QueueTimeout == 0 && slices.ContainsFunc(p.Servers, func(s proxymodel.Server) bool { return s.MaxConnections > 0 }) {
 		p.QueueTimeout = p.ConnectTimeout // HAProxy's default
 	}
 	if server := r.take("timeout", "server"); t.http {
@@ -101,7 +101,7 @@ func (t *translator) retryOn(r *reader) (out []any) {
 	l := r.take("retry-on")
 	for _, word := range l.from(1) {
 		switch status, err := strconv.Atoi(word); {
-		case err == nil && site.CanRetryOn(status):
+		case err == nil && proxymodel.CanRetryOn(status):
 			out = append(out, status)
 		case word == "response-timeout":
 			out = append(out, "timeout")
@@ -123,11 +123,11 @@ func (t *translator) retryOn(r *reader) (out []any) {
 			return nil
 		}
 	}
-	l.st.Differs(site.RetriesOnce)
+	l.st.Differs(proxymodel.RetriesOnce)
 	return out
 }
 
-func (t *translator) balance(r *reader, p *site.Pool) {
+func (t *translator) balance(r *reader, p *proxymodel.Pool) {
 	l := r.take("balance")
 	x, _ := parseSample(cmp.Or(l.word(1), "roundrobin"))
 	if x.fetch == "hash" {
@@ -145,9 +145,9 @@ func (t *translator) balance(r *reader, p *site.Pool) {
 			l.st.Approximate("the hash covers the whole path, and no query")
 		}
 	case "hdr":
-		p.Hash = site.Hash{By: "header", Name: x.arg}
+		p.Hash = proxymodel.Hash{By: "header", Name: x.arg}
 	case "cook":
-		p.Hash = site.Hash{By: "cookie", Name: x.arg}
+		p.Hash = proxymodel.Hash{By: "cookie", Name: x.arg}
 	case "first":
 		l.st.Approximate("the next server is used only while the earlier ones are down, not when they are full")
 		for i := range p.Servers {
@@ -156,28 +156,28 @@ func (t *translator) balance(r *reader, p *site.Pool) {
 	case "url_param", "rdp-cookie":
 		l.st.Omit("the server with the fewest connections is used, as a pool hashes only the client, the path, a cookie or a field")
 	default:
-		r.fail(l, site.ErrUnknown)
+		r.fail(l, proxymodel.ErrUnknown)
 	}
 	if p.Hash.By != "" {
-		l.st.Differs(site.OtherHash + "; it covers the whole value")
+		l.st.Differs(proxymodel.OtherHash + "; it covers the whole value")
 	}
 }
 
 // boundLoad translates hash-balance-factor, which applies only to consistent hashes.
-func boundLoad(r *reader, p *site.Pool) {
+func boundLoad(r *reader, p *proxymodel.Pool) {
 	n, _ := strconv.Atoi(r.last("hash-balance-factor").word(1))
 	if n > 100 && p.Hash.By != "" && r.last("hash-type").word(1) == "consistent" {
 		r.take("hash-balance-factor")
-		p.Hash.Factor = min(n, site.MaxBalanceFactor)
+		p.Hash.Factor = min(n, proxymodel.MaxBalanceFactor)
 	}
 }
 
 // keepSessions lets the sessions of drained servers finish, as HAProxy does.
-func keepSessions(r *reader, servers []server, p *site.Pool) {
+func keepSessions(r *reader, servers []server, p *proxymodel.Pool) {
 	if p.Sticky == nil {
 		return
 	}
-	p.Sticky.DrainTimeout = site.SessionDrain
+	p.Sticky.DrainTimeout = proxymodel.SessionDrain
 	if l := r.last("cookie"); l != nil {
 		if d, err := time.ParseDuration(l.after("maxlife")); err == nil && d > 0 {
 			p.Sticky.DrainTimeout = min(d, 24*time.Hour)
@@ -191,17 +191,17 @@ func keepSessions(r *reader, servers []server, p *site.Pool) {
 }
 
 // persistence translates cookies and stick tables that keep clients on their servers.
-func (t *translator) persistence(r *reader, p *site.Pool) {
+func (t *translator) persistence(r *reader, p *proxymodel.Pool) {
 	r.takeAll("dynamic-cookie-key")
 	if l := r.take("cookie"); l != nil && t.http {
-		p.Sticky = &site.Sticky{Cookie: l.word(1), Secure: slices.Contains(l.words, "secure"), Domain: l.after("domain")}
+		p.Sticky = &proxymodel.Sticky{Cookie: l.word(1), Secure: slices.Contains(l.words, "secure"), Domain: l.after("domain")}
 		l.st.Differs("only the name, secure and the first domain are carried over; sticky has keys for other attributes")
 		if r.option("redispatch") == nil {
 			l.st.Differs("a session moves as soon as its server refuses a connection, as with option redispatch")
 		}
 		if !slices.Contains(l.words, "insert") {
 			l.st.Approximate("the distributor sets a cookie of its own, and does not change the application's")
-			p.Sticky = &site.Sticky{Enabled: true}
+			p.Sticky = &proxymodel.Sticky{Enabled: true}
 		}
 	}
 	for _, l := range r.takeAll("stick") {
@@ -212,16 +212,16 @@ func (t *translator) persistence(r *reader, p *site.Pool) {
 			l.st.Approximate("the cookie keeps clients on their servers")
 		case x.fetch != "src" && t.http:
 			l.st.Approximate("a cookie of the distributor keeps clients on their servers")
-			p.Sticky = &site.Sticky{Enabled: true}
+			p.Sticky = &proxymodel.Sticky{Enabled: true}
 		default:
 			l.st.Approximate("a hash of the client's address selects the server")
-			p.Balance, p.Hash = "", site.Hash{By: "client"}
+			p.Balance, p.Hash = "", proxymodel.Hash{By: "client"}
 		}
 	}
 }
 
 // resolvers translates the section that a server names for its host name.
-func (t *translator) resolvers(name string, p *site.Pool) {
+func (t *translator) resolvers(name string, p *proxymodel.Pool) {
 	for _, s := range t.all {
 		if s.kind != "resolvers" || s.name != name {
 			continue
@@ -233,9 +233,9 @@ func (t *translator) resolvers(name string, p *site.Pool) {
 			case l.word(0) != "nameserver":
 				l.st.Differs("a distributor has its own rules for lookups; hold valid becomes max_ttl, from 1s to 1h")
 			case strings.Contains(l.word(2), "127.0.0."): // usually Docker or systemd-resolved
-				l.st.Differs(site.SystemResolver)
+				l.st.Differs(proxymodel.SystemResolver)
 			default:
-				l.st.Approximate(site.SystemResolver)
+				l.st.Approximate(proxymodel.SystemResolver)
 			}
 		}
 		if valid, err := parseDuration(s.last("hold", "valid").word(2)); err == nil {

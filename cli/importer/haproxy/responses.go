@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // finish evaluates the rules for a response, and returns the rules that build gives for the action with their changes.
-func (t *translator) finish(s state, a site.Action, build func(site.Action) site.Rules) site.Rules {
+func (t *translator) finish(s state, a proxymodel.Action, build func(proxymodel.Action) proxymodel.Rules) proxymodel.Rules {
 	type set struct {
 		proxy   *section
 		keyword string
@@ -26,15 +26,15 @@ func (t *translator) finish(s state, a site.Action, build func(site.Action) site
 			}
 		}
 	}
-	var from func(sets []set, s state) site.Rules
-	from = func(sets []set, s state) site.Rules {
+	var from func(sets []set, s state) proxymodel.Rules
+	from = func(sets []set, s state) proxymodel.Rules {
 		if len(sets) == 0 {
 			a := a
 			a.Response, a.RateLimit = s.response, s.limits.RateLimit
 			return build(a)
 		}
 		s.proxy = sets[0].proxy
-		return t.run(t.rulesOf(s.proxy, sets[0].keyword), s, func(s state) site.Rules { return from(sets[1:], s) })
+		return t.run(t.rulesOf(s.proxy, sets[0].keyword), s, func(s state) proxymodel.Rules { return from(sets[1:], s) })
 	}
 	s.inResponse, s.response = true, a.Response
 	if a.From = t.front.notes; s.backend != nil {
@@ -44,26 +44,26 @@ func (t *translator) finish(s state, a site.Action, build func(site.Action) site
 }
 
 // respond returns the rules for a response of HAProxy itself. by is nil for its default.
-func (t *translator) respond(s state, by *line, answer site.Answer, fields ...site.Header) site.Rules {
-	a := site.Action{Settings: site.Settings{Answer: &answer, Response: fields}}
+func (t *translator) respond(s state, by *line, answer proxymodel.Answer, fields ...proxymodel.Header) proxymodel.Rules {
+	a := proxymodel.Action{Settings: proxymodel.Settings{Answer: &answer, Response: fields}}
 	if by != nil {
 		a.By = by.st
 	}
 	if t.http && answer.Status >= 400 {
 		a.ErrorPages = t.pages
 	}
-	return t.finish(s, a, site.Do)
+	return t.finish(s, a, proxymodel.Do)
 }
 
 // answer translates the actions that end a request with a response.
-func (r *rule) answer(s state) site.Rules {
-	a := site.Answer{Status: cmp.Or(map[string]int{"return": 200, "tarpit": 500}[r.verb], 403)}
+func (r *rule) answer(s state) proxymodel.Rules {
+	a := proxymodel.Answer{Status: cmp.Or(map[string]int{"return": 200, "tarpit": 500}[r.verb], 403)}
 	if r.verb == "tarpit" {
 		r.st.Approximate("the response is not delayed")
 	} else if r.http && (r.verb == "reject" || r.verb == "silent-drop") {
 		r.st.Approximate("the client gets 403, as a distributor closes no connection without a response")
 	}
-	var fields []site.Header
+	var fields []proxymodel.Header
 	for i := 0; i < len(r.args); i += 2 {
 		switch key, value := r.args[i], r.arg(i+1); key {
 		case "status", "deny_status":
@@ -73,7 +73,7 @@ func (r *rule) answer(s state) site.Rules {
 		case "hdr":
 			i++
 			if text, err := r.format(r.arg(i+1), s); err == nil {
-				fields = append(fields, site.Header{Op: site.OpAdd, Name: value, Value: text})
+				fields = append(fields, proxymodel.Header{Op: proxymodel.OpAdd, Name: value, Value: text})
 			} else {
 				r.st.Approximate(err.Error() + "; the response lacks the field")
 			}
@@ -94,7 +94,7 @@ func (r *rule) body(option, value string) string {
 	const maxBody = 64 << 10
 	if option == "file" {
 		path, _ := r.find(value)
-		if content, err := plaintext.ReadFile(path, maxBody); err == nil {
+		if content, err := textfile.ReadFile(path, maxBody); err == nil {
 			return string(content)
 		}
 	}
@@ -106,17 +106,17 @@ func (r *rule) body(option, value string) string {
 }
 
 // errorPages returns the files that a proxy sends with errors.
-func (t *translator) errorPages(r *reader) (pages site.Fields) {
+func (t *translator) errorPages(r *reader) (pages proxymodel.Fields) {
 	for _, l := range slices.Backward(r.takeAll("errorfile")) {
 		status, _ := strconv.Atoi(l.word(1))
 		path := t.below("", l.word(2))
 		switch {
-		case !t.http, slices.ContainsFunc(pages, func(f site.Field) bool { return f.Name == l.word(1) }):
+		case !t.http, slices.ContainsFunc(pages, func(f proxymodel.Field) bool { return f.Name == l.word(1) }):
 		case status < 400:
 			l.st.Omit("only errors have pages")
-		case site.PageExists(path, l.st):
+		case proxymodel.PageExists(path, l.st):
 			l.st.Differs("only the body is used, not the status and the header fields in the file")
-			pages = slices.Insert(pages, 0, site.Field{Name: l.word(1), Value: path})
+			pages = slices.Insert(pages, 0, proxymodel.Field{Name: l.word(1), Value: path})
 		}
 	}
 	return pages
@@ -127,7 +127,7 @@ type redirection struct {
 	kind, to               string
 	status                 int
 	dropQuery, appendSlash bool
-	cookies                []site.Header
+	cookies                []proxymodel.Header
 }
 
 func (r *rule) redirection() (out redirection, err error) {
@@ -147,7 +147,7 @@ func (r *rule) redirection() (out redirection, err error) {
 		case "set-cookie", "clear-cookie":
 			i++
 			attributes := map[string]string{"set-cookie": "; path=/;", "clear-cookie": "; path=/; Max-Age=0;"}[w]
-			out.cookies = append(out.cookies, site.Header{Op: site.OpAdd, Name: "Set-Cookie", Value: r.arg(i) + attributes})
+			out.cookies = append(out.cookies, proxymodel.Header{Op: proxymodel.OpAdd, Name: "Set-Cookie", Value: r.arg(i) + attributes})
 		default:
 			return out, fmt.Errorf("a redirect has no option %s", w)
 		}
@@ -155,7 +155,7 @@ func (r *rule) redirection() (out redirection, err error) {
 	return out, nil
 }
 
-func (r *rule) redirect(s state) site.Rules {
+func (r *rule) redirect(s state) proxymodel.Rules {
 	x, err := r.redirection()
 	location := x.to
 	if x.kind == "scheme" {
@@ -168,12 +168,12 @@ func (r *rule) redirect(s state) site.Rules {
 		err = errors.New("a redirect cannot use the result of this rewrite")
 	}
 	if err != nil {
-		return site.Close(r.st, err)
+		return proxymodel.Close(r.st, err)
 	}
 	path, groups := s.path.Template()
-	to := func(location string) site.Rules {
-		a := site.Action{Settings: site.Settings{Redirect: &site.Redirect{Location: location, Status: x.status}, Response: x.cookies}, By: r.st}
-		return r.finish(s, a, func(a site.Action) site.Rules { return site.RedirectOn(r.bind.port, a, groups) })
+	to := func(location string) proxymodel.Rules {
+		a := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: location, Status: x.status}, Response: x.cookies}, By: r.st}
+		return r.finish(s, a, func(a proxymodel.Action) proxymodel.Rules { return proxymodel.RedirectOn(r.bind.port, a, groups) })
 	}
 	if x.kind == "location" {
 		return to(location)
@@ -181,13 +181,13 @@ func (r *rule) redirect(s state) site.Rules {
 	if location == "/" {
 		location = ""
 	}
-	slash := site.Value{Match: site.Ends, Text: "/"}
-	hasSlash := site.Test(site.KeyPath, "", slash)
+	slash := proxymodel.Value{Match: proxymodel.Ends, Text: "/"}
+	hasSlash := proxymodel.Test(proxymodel.KeyPath, "", slash)
 	if location += path; !x.dropQuery {
-		location, hasSlash = location+"{query}", site.Test(site.KeyHeader, site.Target, slash)
+		location, hasSlash = location+"{query}", proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, slash)
 	}
 	if x.appendSlash {
-		return site.If(hasSlash, to(location), to(location+"/"))
+		return proxymodel.If(hasSlash, to(location), to(location+"/"))
 	}
 	return to(location)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // closeAfterRequests marks the pool of a backend for single_request if the backend or the current frontend turns off the reuse of
@@ -24,7 +24,7 @@ func (t *translator) closeAfterRequests(backend *section, pool string) {
 	}
 	t.singleRequest = append(t.singleRequest, p)
 	for _, l := range lines {
-		l.st.Differs(site.SingleRequest)
+		l.st.Differs(proxymodel.SingleRequest)
 		if l.word(1) == "httpclose" || l.word(1) == "forceclose" {
 			l.st.Differs(keepsClients)
 		}

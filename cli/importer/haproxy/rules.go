@@ -5,20 +5,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // step continues the evaluation of a request, and returns the rules for all that can follow.
-type step func(state) site.Rules
+type step func(state) proxymodel.Rules
 
 // frontendRules returns the rules for the requests or connections to the frontend.
-func (t *translator) frontendRules(s state) site.Rules {
+func (t *translator) frontendRules(s state) proxymodel.Rules {
 	f := t.front
 	s.proxy, s.inConnection = f, true
-	return t.run(f.inherited("tcp-request", "connection"), s, func(s state) site.Rules {
+	return t.run(f.inherited("tcp-request", "connection"), s, func(s state) proxymodel.Rules {
 		s.inConnection = false
-		return t.run(f.inherited("tcp-request", "session"), s, func(s state) site.Rules {
-			return t.proxyRules(s, func(s state) site.Rules { return t.selectBackend(f.own("use_backend"), s) })
+		return t.run(f.inherited("tcp-request", "session"), s, func(s state) proxymodel.Rules {
+			return t.proxyRules(s, func(s state) proxymodel.Rules { return t.selectBackend(f.own("use_backend"), s) })
 		})
 	})
 }
@@ -32,63 +32,63 @@ func (t *translator) rulesOf(p *section, words ...string) []*line {
 }
 
 // proxyRules evaluates the rules that frontends and backends share.
-func (t *translator) proxyRules(s state, then step) site.Rules {
+func (t *translator) proxyRules(s state, then step) proxymodel.Rules {
 	p := s.proxy
 	for _, l := range t.rulesOf(p, "tcp-request") {
 		if l.word(1) == "inspect-delay" {
 			l.st.Differs("timeouts: request limits the wait for the first bytes instead")
 		} else if !slices.Contains([]string{"connection", "session", "content"}, l.word(1)) {
-			return site.Close(l.st, site.ErrUnknown)
+			return proxymodel.Close(l.st, proxymodel.ErrUnknown)
 		}
 	}
-	return t.run(t.rulesOf(p, "tcp-request", "content"), s, func(s state) site.Rules {
+	return t.run(t.rulesOf(p, "tcp-request", "content"), s, func(s state) proxymodel.Rules {
 		if p.mode() != "http" && (p == t.front || !t.http) {
 			for _, l := range slices.Concat(p.own("http-request"), p.own("redirect"), p.own("http-response")) {
 				if t.http { // HAProxy warns that it ignores the rule, but applies some once a backend has switched to HTTP
-					return site.Close(l.st, errors.New("the rule needs mode http; add that, or remove the rule"))
+					return proxymodel.Close(l.st, errors.New("the rule needs mode http; add that, or remove the rule"))
 				}
 				l.st.Omit("HAProxy ignores the rule in mode tcp, and so does the import; add mode http if it should apply")
 			}
 			return then(s)
 		}
-		return t.monitor(s, func(s state) site.Rules {
-			return t.run(t.rulesOf(p, "http-request"), s, func(s state) site.Rules {
-				return t.statistics(s, func(s state) site.Rules { return t.run(p.own("redirect"), s, then) })
+		return t.monitor(s, func(s state) proxymodel.Rules {
+			return t.run(t.rulesOf(p, "http-request"), s, func(s state) proxymodel.Rules {
+				return t.statistics(s, func(s state) proxymodel.Rules { return t.run(p.own("redirect"), s, then) })
 			})
 		})
 	})
 }
 
 // monitor answers the requests for monitor-uri.
-func (t *translator) monitor(s state, then step) site.Rules {
+func (t *translator) monitor(s state, then step) proxymodel.Rules {
 	l := s.proxy.last("monitor-uri")
 	if l == nil || s.proxy != t.front {
 		return then(s)
 	}
 	l.done()
-	rules := t.respond(s, l, site.Answer{Status: 200})
+	rules := t.respond(s, l, proxymodel.Answer{Status: 200})
 	for _, fail := range s.proxy.own("monitor", "fail") {
 		fail.done()
 		if _, c, err := splitRule(fail.words); err != nil {
-			rules = site.Close(fail.st, err)
+			rules = proxymodel.Close(fail.st, err)
 		} else {
-			rules = site.If(t.test(c, fail, s), t.respond(s, fail, site.Answer{Status: 503}), rules)
+			rules = proxymodel.If(t.test(c, fail, s), t.respond(s, fail, proxymodel.Answer{Status: 503}), rules)
 		}
 	}
-	return site.If(site.Test(site.KeyHeader, site.Target, site.Value{Text: l.word(1)}), rules, then(s))
+	return proxymodel.If(proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, proxymodel.Value{Text: l.word(1)}), rules, then(s))
 }
 
 // run evaluates a set of rules in order, and continues with then. allow and accept skip the rest of the set.
-func (t *translator) run(rules []*line, s state, then step) site.Rules {
+func (t *translator) run(rules []*line, s state, then step) proxymodel.Rules {
 	if len(rules) == 0 {
 		return then(s)
 	}
 	l := rules[0]
 	l.done()
-	next := func(s state) site.Rules { return t.run(rules[1:], s, then) }
+	next := func(s state) proxymodel.Rules { return t.run(rules[1:], s, then) }
 	words, c, err := splitRule(l.words)
 	if t.budget--; t.budget < 0 {
-		err = site.ErrTooComplex
+		err = proxymodel.ErrTooComplex
 	}
 	r := rule{translator: t, line: l, next: next, accept: then}
 	switch verb := r.parse(words); {
@@ -100,27 +100,27 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 		r.noteHarmless(s)
 		return t.awaitHello(&r, c, s, next)
 	case err != nil:
-		return site.Close(l.st, err)
+		return proxymodel.Close(l.st, err)
 	case l.err != nil && !errors.Is(l.err, errConditionalBlock):
-		return site.Close(l.st, l.err)
+		return proxymodel.Close(l.st, l.err)
 	}
-	if rules, ok := t.byUsers(c, l, s, func(s state) site.Rules { return t.run(rules, s, then) }); ok {
+	if rules, ok := t.byUsers(c, l, s, func(s state) proxymodel.Rules { return t.run(rules, s, then) }); ok {
 		return rules
 	}
 	if limited, others, ok := r.limit(c, s); ok {
-		return site.Branch(t.test(others, l, s), func() site.Rules { return limited(s) }, func() site.Rules { return next(s) })
+		return proxymodel.Branch(t.test(others, l, s), func() proxymodel.Rules { return limited(s) }, func() proxymodel.Rules { return next(s) })
 	}
-	return t.awaitHello(&r, c, s, func(s state) site.Rules {
+	return t.awaitHello(&r, c, s, func(s state) proxymodel.Rules {
 		holds := t.test(c, l, s)
 		if l.err != nil {
-			holds = holds.And(site.Unknown(l.st, l.err))
+			holds = holds.And(proxymodel.Unknown(l.st, l.err))
 		}
-		return site.Branch(holds, func() site.Rules { return r.apply(s) }, func() site.Rules { return next(s) })
+		return proxymodel.Branch(holds, func() proxymodel.Rules { return r.apply(s) }, func() proxymodel.Rules { return next(s) })
 	})
 }
 
 // harmlessActions affect only logs, priorities and counters. A condition on a counter is translated or closed on its own.
-var harmlessActions = site.NewKeywords(map[string]string{
+var harmlessActions = proxymodel.NewKeywords(map[string]string{
 	"disable-l7-retry track-sc* wait-for-handshake": "",
 	"sc-inc-* sc-set-* sc-add-*":                    "a distributor has no such counter",
 	"capture set-log-level":                         "the access log has the distributor's format",
@@ -132,7 +132,7 @@ var harmlessActions = site.NewKeywords(map[string]string{
 func (r *rule) noteHarmless(s state) {
 	switch why, _ := harmlessActions.Lookup(r.verb); {
 	case r.verb == "set-log-level" && r.arg(0) == "silent":
-		r.st.Approximate(site.LogsEverything)
+		r.st.Approximate(proxymodel.LogsEverything)
 	case r.arg(0) == "src" && r.seesProxy(s):
 		r.st.Approximate(errProxyAddress.Error())
 	default:
@@ -166,7 +166,7 @@ func (r *rule) parse(words []string) string {
 func (r *rule) arg(i int) string { return (&line{words: r.args}).word(i) }
 
 // apply returns the rules for the requests that meet the condition.
-func (r *rule) apply(s state) site.Rules {
+func (r *rule) apply(s state) proxymodel.Rules {
 	switch r.verb {
 	case "allow", "accept":
 		return r.accept(s)
@@ -182,7 +182,7 @@ func (r *rule) apply(s state) site.Rules {
 		return r.next(s)
 	}
 	if s.inResponse {
-		return site.Close(r.st, errors.New("a route can only change the header fields of a response"))
+		return proxymodel.Close(r.st, errors.New("a route can only change the header fields of a response"))
 	}
 	switch r.verb {
 	case "deny", "reject", "tarpit", "silent-drop", "return":
@@ -194,7 +194,7 @@ func (r *rule) apply(s state) site.Rules {
 	case "set-path", "set-pathq", "set-uri", "replace-path", "replace-pathq", "replace-uri":
 		return r.changePath(s)
 	case "set-src":
-		return site.Close(r.st, errSetSource)
+		return proxymodel.Close(r.st, errSetSource)
 	case "set-timeout":
 		return r.setTimeout(s)
 	case "normalize-uri":
@@ -203,10 +203,10 @@ func (r *rule) apply(s state) site.Rules {
 	case "use-service":
 		if r.arg(0) == "prometheus-exporter" {
 			r.st.Approximate("clients get the distributor's metrics")
-			return r.page(s, r.line, site.Path{To: "/metrics"})
+			return r.page(s, r.line, proxymodel.Path{To: "/metrics"})
 		}
 	}
-	return site.Close(r.st, site.ErrUnknown)
+	return proxymodel.Close(r.st, proxymodel.ErrUnknown)
 }
 
 func (r *rule) setVariable(s state) state {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // sample is a part of a request or connection that HAProxy fetches, with its converters.
@@ -73,7 +73,7 @@ func (x sample) convert(m matcher) (_ matcher, c conversion, err error) {
 			m.patterns = slices.Clone(m.patterns)
 			m.patterns = slices.DeleteFunc(m.patterns, func(p pattern) bool {
 				return !p.fold && m.how != "reg" &&
-					p.text != site.LowerASCII(p.text)
+					p.text != proxymodel.LowerASCII(p.text)
 			})
 			for i := range m.patterns {
 				m.patterns[i].fold = true
@@ -98,16 +98,16 @@ func (x sample) isHost() bool {
 }
 
 // match returns the condition that a sample matches. Whatever it does not know is unknown.
-func (t *translator) match(x sample, m matcher, s state) site.Cond {
+func (t *translator) match(x sample, m matcher, s state) proxymodel.Cond {
 	x, s, found, ok := s.resolve(x)
 	if !ok {
-		return site.Unknown(nil, errors.New("the value of the variable is not known"))
+		return proxymodel.Unknown(nil, errors.New("the value of the variable is not known"))
 	} else if !found {
-		return site.Never
+		return proxymodel.Never
 	}
 	m, converted, err := x.convert(m)
 	if err != nil {
-		return site.Unknown(nil, err)
+		return proxymodel.Unknown(nil, err)
 	}
 	if c, ok := t.matchConstant(x, m); ok {
 		return c
@@ -123,18 +123,18 @@ func (t *translator) match(x sample, m matcher, s state) site.Cond {
 			return c
 		}
 	}
-	return site.Unknown(nil, fmt.Errorf("a route has no condition on %s here", x.fetch))
+	return proxymodel.Unknown(nil, fmt.Errorf("a route has no condition on %s here", x.fetch))
 }
 
 // matchConstant evaluates the samples that are the same for all requests of a listener.
-func (t *translator) matchConstant(x sample, m matcher) (_ site.Cond, ok bool) {
+func (t *translator) matchConstant(x sample, m matcher) (_ proxymodel.Cond, ok bool) {
 	switch x.fetch {
 	case "always_true", "always_false":
-		return m.boolean(site.Constant(x.fetch == "always_true")), true
+		return m.boolean(proxymodel.Constant(x.fetch == "always_true")), true
 	case "ssl_fc", "is_ssl":
-		return m.boolean(site.Constant(t.bind.ssl)), true
+		return m.boolean(proxymodel.Constant(t.bind.ssl)), true
 	case "proto_http":
-		return m.boolean(site.Always), t.http
+		return m.boolean(proxymodel.Always), t.http
 	case "dst_port":
 		return m.number(int64(t.bind.port)), !t.bind.proxied
 	case "str":
@@ -143,24 +143,24 @@ func (t *translator) matchConstant(x sample, m matcher) (_ site.Cond, ok bool) {
 		m.how = cmp.Or(m.how, "int")
 		return m.constant(x.arg), true
 	case "bool":
-		return m.boolean(site.Constant(x.arg == "1" || x.arg == "true")), true
+		return m.boolean(proxymodel.Constant(x.arg == "1" || x.arg == "true")), true
 	case "env":
 		value, isSet := t.lookup(x.arg)
 		if !isSet {
-			return site.Unknown(nil, errUnset(x.arg)), true
+			return proxymodel.Unknown(nil, errUnset(x.arg)), true
 		}
 		return m.constant(value), true
 	case "dst":
 		networks, err := m.networks()
 		own := netip.MustParseAddr(t.bind.address)
 		matches := slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(own) })
-		return site.Constant(matches), err == nil && !own.IsUnspecified() && !t.bind.proxied
+		return proxymodel.Constant(matches), err == nil && !own.IsUnspecified() && !t.bind.proxied
 	}
-	return site.Never, false
+	return proxymodel.Never, false
 }
 
 // matchConnection evaluates the samples of a connection.
-func (t *translator) matchConnection(x sample, m matcher, s state) (_ site.Cond, ok bool) {
+func (t *translator) matchConnection(x sample, m matcher, s state) (_ proxymodel.Cond, ok bool) {
 	switch x.fetch {
 	case "src":
 		networks, err := m.networks()
@@ -170,127 +170,129 @@ func (t *translator) matchConnection(x sample, m matcher, s state) (_ site.Cond,
 			err = errProxyAddress
 		}
 		if err != nil {
-			return site.Unknown(nil, err), true
+			return proxymodel.Unknown(nil, err), true
 		}
-		values := make([]site.Value, len(networks))
+		values := make([]proxymodel.Value, len(networks))
 		for i, p := range networks {
-			values[i] = site.Network(p)
+			values[i] = proxymodel.Network(p)
 		}
-		return site.Test(site.KeyClient, "", values...), true
+		return proxymodel.Test(proxymodel.KeyClient, "", values...), true
 	case "ssl_hello_type":
 		t.readHello(s)
-		return site.Constant(s.hello).And(m.number(1)), !t.http
+		return proxymodel.Constant(s.hello).And(m.number(1)), !t.http
 	case "ssl_sni":
 		t.readHello(s)
-		return site.Constant(s.hello).And(matchServerName(m)), !t.http
+		return proxymodel.Constant(s.hello).And(matchServerName(m)), !t.http
 	case "ssl_fc_sni":
-		return site.Constant(t.bind.ssl).And(matchServerName(m)), true
+		return proxymodel.Constant(t.bind.ssl).And(matchServerName(m)), true
 	case "ssl_c_used", "ssl_fc_has_crt":
-		verified := site.Constant(t.bind.verifies()).And(site.Test(site.KeyCertificate, "", site.Value{Match: site.Present}))
+		verified := proxymodel.Constant(t.bind.verifies()).And(proxymodel.Test(proxymodel.KeyCertificate, "", proxymodel.Value{Match: proxymodel.Present}))
 		return m.boolean(verified), true
 	case "ssl_c_verify": // a distributor ends the handshake if it is not 0
-		return site.Constant(t.bind.ssl).And(m.number(0)), true
+		return proxymodel.Constant(t.bind.ssl).And(m.number(0)), true
 	}
-	return site.Never, false
+	return proxymodel.Never, false
 }
 
-func matchServerName(m matcher) site.Cond {
+func matchServerName(m matcher) proxymodel.Cond {
 	if m.how == "found" {
-		return site.HasServerName
+		return proxymodel.HasServerName
 	}
-	spelled, out := matcher{how: m.how}, site.Never
+	spelled, out := matcher{how: m.how}, proxymodel.Never
 	for _, p := range m.patterns {
-		if v, err := m.value(p.text); p.fold && err == nil && (v.Match != site.Regexp || site.ValidRegexp(v.Text)) {
-			out = out.Or(site.TestServerName(v))
+		if v, err := m.value(p.text); p.fold && err == nil && (v.Match != proxymodel.Regexp || proxymodel.ValidRegexp(v.Text)) {
+			out = out.Or(proxymodel.TestServerName(v))
 		} else {
 			spelled.patterns = append(spelled.patterns, p)
 		}
 	}
-	return out.Or(spelled.text(site.TestSpelledName))
+	return out.Or(spelled.text(proxymodel.TestSpelledName))
 }
 
 // matchTarget evaluates the samples of the request line.
-func (t *translator) matchTarget(x sample, m matcher, s state, converted conversion) (_ site.Cond, ok bool) {
-	onTarget := func(piece site.Piece) site.Cond {
-		return m.text(func(values ...site.Value) site.Cond {
-			return site.Test(site.KeyHeader, site.Target, embedded(piece, values)...)
+func (t *translator) matchTarget(x sample, m matcher, s state, converted conversion) (_ proxymodel.Cond, ok bool) {
+	onTarget := func(piece proxymodel.Piece) proxymodel.Cond {
+		return m.text(func(values ...proxymodel.Value) proxymodel.Cond {
+			return proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, embedded(piece, values)...)
 		})
 	}
 	switch x.fetch {
 	case "method":
-		return m.text(func(values ...site.Value) site.Cond { return anyOf(values, testMethod) }), true
+		return m.text(func(values ...proxymodel.Value) proxymodel.Cond { return anyOf(values, testMethod) }), true
 	case "path":
-		return m.text(func(values ...site.Value) site.Cond { return testPath(s.path, values, converted.decoded) }), true
+		return m.text(func(values ...proxymodel.Value) proxymodel.Cond { return testPath(s.path, values, converted.decoded) }), true
 	case "url", "pathq":
-		return m.text(func(values ...site.Value) site.Cond { return site.Test(site.KeyHeader, site.Target, values...) }), !s.path.Changed()
+		return m.text(func(values ...proxymodel.Value) proxymodel.Cond {
+			return proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, values...)
+		}), !s.path.Changed()
 	case "query":
-		return onTarget(site.Piece{Start: `^[^?]*\?`, End: "$"}), !s.path.QueryChanged()
+		return onTarget(proxymodel.Piece{Start: `^[^?]*\?`, End: "$"}), !s.path.QueryChanged()
 	case "urlp", "url_param":
-		piece := site.Piece{Start: `\?(?:.*[&;])?` + regexp.QuoteMeta(x.arg) + "=", End: "(?:[&;]|$)", Excluded: "&;"}
+		piece := proxymodel.Piece{Start: `\?(?:.*[&;])?` + regexp.QuoteMeta(x.arg) + "=", End: "(?:[&;]|$)", Excluded: "&;"}
 		return onTarget(piece), !s.path.QueryChanged() && x.arg != "" && !strings.Contains(x.arg, ",")
 	case "base":
 		return t.matchBase(m, s), m.how == "" || m.how == "str" || m.how == "beg"
 	}
-	return site.Never, false
+	return proxymodel.Never, false
 }
 
-func anyOf(values []site.Value, test func(site.Value) site.Cond) site.Cond {
-	out := site.Never
+func anyOf(values []proxymodel.Value, test func(proxymodel.Value) proxymodel.Cond) proxymodel.Cond {
+	out := proxymodel.Never
 	for _, v := range values {
 		out = out.Or(test(v))
 	}
 	return out
 }
 
-func embedded(piece site.Piece, values []site.Value) (out []site.Value) {
+func embedded(piece proxymodel.Piece, values []proxymodel.Value) (out []proxymodel.Value) {
 	for _, v := range values {
 		out = append(out, piece.Embed(v))
 	}
 	return out
 }
 
-func testMethod(v site.Value) site.Cond {
-	if v.Match == site.Exact && v.Text != strings.ToUpper(v.Text) {
-		return site.Unknown(nil, errors.New("a route compares methods in upper case"))
+func testMethod(v proxymodel.Value) proxymodel.Cond {
+	if v.Match == proxymodel.Exact && v.Text != strings.ToUpper(v.Text) {
+		return proxymodel.Unknown(nil, errors.New("a route compares methods in upper case"))
 	}
-	return site.TestMethod(v)
+	return proxymodel.TestMethod(v)
 }
 
 var errChangedPath = errors.New("a route cannot compare the encoding or the parameters of a changed path")
 
 // testPath returns the condition on the path. Routes decode it and drop its parameters, so patterns for these use the target.
-func testPath(p site.Path, values []site.Value, decoded bool) site.Cond {
+func testPath(p proxymodel.Path, values []proxymodel.Value, decoded bool) proxymodel.Cond {
 	if !decoded {
 		values = slices.Clone(values)
 		for i, v := range values {
-			if v.Match == site.Regexp { // the delimiters of path_dir; only a decoded path can have a question mark
+			if v.Match == proxymodel.Regexp { // the delimiters of path_dir; only a decoded path can have a question mark
 				values[i].Text = strings.NewReplacer("(?:^|[/?])", "/", "(?:[/?]|$)", "(?:/|$)").Replace(v.Text)
 			}
 		}
 	}
-	isLiteral := func(v site.Value) bool {
-		return strings.Contains(v.Text, ";") || !decoded && (strings.Contains(v.Text, "%") || !p.Changed() && site.DependsOnEscapes(v))
+	isLiteral := func(v proxymodel.Value) bool {
+		return strings.Contains(v.Text, ";") || !decoded && (strings.Contains(v.Text, "%") || !p.Changed() && proxymodel.DependsOnEscapes(v))
 	}
-	if !decoded && p.Changed() && !slices.ContainsFunc(values, isLiteral) && slices.ContainsFunc(values, site.DependsOnEscapes) {
-		encoded, unknown := testField(site.Target, "^[^?]*%"), site.Unknown(nil, errChangedPath)
+	if !decoded && p.Changed() && !slices.ContainsFunc(values, isLiteral) && slices.ContainsFunc(values, proxymodel.DependsOnEscapes) {
+		encoded, unknown := testField(proxymodel.Target, "^[^?]*%"), proxymodel.Unknown(nil, errChangedPath)
 		return p.Test(values...).And(encoded.Not()).Or(encoded.And(unknown))
 	}
-	literal := slices.DeleteFunc(slices.Clone(values), func(v site.Value) bool { return !isLiteral(v) })
-	c := site.Test(site.KeyHeader, site.Target, embedded(site.RawPath, literal)...)
+	literal := slices.DeleteFunc(slices.Clone(values), func(v proxymodel.Value) bool { return !isLiteral(v) })
+	c := proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, embedded(proxymodel.RawPath, literal)...)
 	if len(literal) > 0 && (p.Changed() || decoded) {
-		c = site.Unknown(nil, errChangedPath)
+		c = proxymodel.Unknown(nil, errChangedPath)
 	}
 	return p.Test(slices.DeleteFunc(slices.Clone(values), isLiteral)...).Or(c)
 }
 
 // matchBase evaluates base, which is the Host field followed by the path.
-func (t *translator) matchBase(m matcher, s state) site.Cond {
-	out := site.Never
+func (t *translator) matchBase(m matcher, s state) proxymodel.Cond {
+	out := proxymodel.Never
 	for _, p := range m.patterns {
 		host, path, hasPath := strings.Cut(p.text, "/")
 		hostSample := sample{fetch: "fhdr", arg: "host"}
 		if !hasPath {
-			out = out.Or(site.Constant(m.how == "beg").And(t.match(hostSample, matcher{"beg", []pattern{p}}, s)))
+			out = out.Or(proxymodel.Constant(m.how == "beg").And(t.match(hostSample, matcher{"beg", []pattern{p}}, s)))
 			continue
 		}
 		onHost := t.match(hostSample, matcher{patterns: []pattern{{host, p.fold}}}, s)
@@ -300,10 +302,10 @@ func (t *translator) matchBase(m matcher, s state) site.Cond {
 }
 
 // matchFields evaluates the samples of header fields.
-func (t *translator) matchFields(x sample, m matcher, s state, converted conversion) (_ site.Cond, ok bool) {
+func (t *translator) matchFields(x sample, m matcher, s state, converted conversion) (_ proxymodel.Cond, ok bool) {
 	present := matcher{how: "found"}
 	if x.arg == "" || strings.Contains(x.arg, ",") {
-		return site.Never, false
+		return proxymodel.Never, false
 	}
 	switch x.fetch {
 	case "hdr", "fhdr":
@@ -311,7 +313,7 @@ func (t *translator) matchFields(x sample, m matcher, s state, converted convers
 	case "hdr_cnt", "fhdr_cnt":
 		return m.count(t.matchHeader(sample{fetch: "fhdr", arg: x.arg}, present, s, converted)), true
 	case "cook", "cook_cnt":
-		test := func(values ...site.Value) site.Cond { return t.testCookie(x.arg, values) }
+		test := func(values ...proxymodel.Value) proxymodel.Cond { return t.testCookie(x.arg, values) }
 		added, original := s.field("Cookie")
 		if x.fetch == "cook_cnt" {
 			return m.count(present.text(test)), original && added == nil
@@ -320,21 +322,21 @@ func (t *translator) matchFields(x sample, m matcher, s state, converted convers
 	case "http_auth", "http_auth_group":
 		authenticated, known := s.users[usersKey(x, m)]
 		added, original := s.field("Authorization")
-		return site.Constant(authenticated), known && original && added == nil
+		return proxymodel.Constant(authenticated), known && original && added == nil
 	}
-	return site.Never, false
+	return proxymodel.Never, false
 }
 
 // matchHeader evaluates a field as earlier rules have left it.
-func (t *translator) matchHeader(x sample, m matcher, s state, converted conversion) site.Cond {
+func (t *translator) matchHeader(x sample, m matcher, s state, converted conversion) proxymodel.Cond {
 	added, original := s.field(x.arg)
-	out := site.Never
+	out := proxymodel.Never
 	for _, e := range added {
 		switch {
 		case m.how == "found":
-			return site.Always
-		case e.unknown || site.HasPlaceholder(e.Value) || converted.withoutPort:
-			out = site.Unknown(nil, errors.New("a route cannot compare the value that an earlier rule gives to this field"))
+			return proxymodel.Always
+		case e.unknown || proxymodel.HasPlaceholder(e.Value) || converted.withoutPort:
+			out = proxymodel.Unknown(nil, errors.New("a route cannot compare the value that an earlier rule gives to this field"))
 		case x.fetch == "fhdr":
 			out = out.Or(m.constant(e.Value))
 		default:
@@ -346,16 +348,16 @@ func (t *translator) matchHeader(x sample, m matcher, s state, converted convers
 	switch {
 	case !original:
 		return out
-	case site.IsForwarded(x.arg):
-		return out.Or(site.Unknown(nil, site.ErrForwarded))
+	case proxymodel.IsForwarded(x.arg):
+		return out.Or(proxymodel.Unknown(nil, proxymodel.ErrForwarded))
 	case x.isHost():
 		return out.Or(t.matchHost(m, s, converted.withoutPort))
 	}
-	c := m.text(func(values ...site.Value) site.Cond {
+	c := m.text(func(values ...proxymodel.Value) proxymodel.Cond {
 		if x.fetch == "hdr" {
 			return t.testListItems(x.arg, values)
 		}
-		return site.Test(site.KeyHeader, x.arg, values...)
+		return proxymodel.Test(proxymodel.KeyHeader, x.arg, values...)
 	})
 	if t.setSource != nil && s.line != t.setSource {
 		c = t.trusted.FieldCondition(x.arg, c)

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // section is a part of the file that begins with a keyword such as frontend.
@@ -13,7 +13,7 @@ type section struct {
 	kind, name string
 	lines      []*line
 	defaults   *section
-	notes      *site.Section
+	notes      *proxymodel.Section
 
 	byKeyword map[string][]*line // lines by their first word
 	indexed   int                // number of lines in byKeyword
@@ -109,7 +109,7 @@ func (s *section) disabled() bool {
 type reader struct {
 	*section
 	used   map[*line]bool
-	causes []site.Cause
+	causes []proxymodel.Cause
 }
 
 func newReader(s *section) *reader { return &reader{section: s, used: map[*line]bool{}} }
@@ -141,14 +141,14 @@ func (r *reader) takeOption(name string) *line {
 
 // fail closes the section.
 func (r *reader) fail(l *line, err error) {
-	r.causes = append(r.causes, site.Cause{By: l.st, Err: err})
+	r.causes = append(r.causes, proxymodel.Cause{By: l.st, Err: err})
 }
 
 // done records that a line is translated, if there is one.
 func (l *line) done() { l.statement().Done("") }
 
 // statement returns nil if the line is missing.
-func (l *line) statement() *site.Statement {
+func (l *line) statement() *proxymodel.Statement {
 	if l == nil {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // server is a server line with the options in force, including the ones from default-server. A flag has the value "on".
@@ -18,7 +18,7 @@ type server struct {
 	*line
 	address string
 	options map[string]string
-	written map[string]*site.Statement // the line of each option
+	written map[string]*proxymodel.Statement // the line of each option
 }
 
 func (s server) has(option string) bool { return s.options[option] != "" }
@@ -84,7 +84,7 @@ func (t *translator) servers(r *reader, only string) (out []server) {
 		if at == 0 || only != "" && l.word(1) != only {
 			continue
 		}
-		s := server{line: l, options: map[string]string{}, written: map[string]*site.Statement{}}
+		s := server{line: l, options: map[string]string{}, written: map[string]*proxymodel.Statement{}}
 		for _, d := range defaults {
 			s.parseOptions(r, d, d.from(1))
 		}
@@ -110,7 +110,7 @@ func serverAddress(s string, listenerPort int) (string, error) {
 	}
 	switch family = strings.TrimPrefix(family, "stream+"); {
 	case strings.HasPrefix(rest, "/") && (family == "" || family == "unix"):
-		return site.SocketPrefix + rest, nil
+		return proxymodel.SocketPrefix + rest, nil
 	case !slices.Contains([]string{"", "ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family):
 		return "", errors.New("a distributor connects over TCP, or to the absolute path of a Unix socket")
 	}
@@ -128,7 +128,7 @@ func serverAddress(s string, listenerPort int) (string, error) {
 }
 
 // members sets the real servers of a pool, and how it connects to them.
-func (t *translator) members(r *reader, servers []server, p *site.Pool) {
+func (t *translator) members(r *reader, servers []server, p *proxymodel.Pool) {
 	allBackups := r.takeOption("allbackups") != nil
 	// Without checks, HAProxy never marks a server down, and so never uses a backup.
 	alwaysUp := slices.ContainsFunc(servers, func(s server) bool {
@@ -166,14 +166,14 @@ func (t *translator) members(r *reader, servers []server, p *site.Pool) {
 }
 
 // noteDifferences reports the options that the pool has only in part. member and tls are the translation of the server.
-func (s server) noteDifferences(p *site.Pool, member site.Server, tls site.ServerTLS) {
+func (s server) noteDifferences(p *proxymodel.Pool, member proxymodel.Server, tls proxymodel.ServerTLS) {
 	sni, _ := parseSample(s.options["sni"])
 	h2 := strings.HasPrefix(p.Protocol, "h2")
 	for _, x := range []struct {
 		applies bool
 		why     string
 	}{
-		{member.HasName() && !s.has("resolvers"), site.ResolvedAgain},
+		{member.HasName() && !s.has("resolvers"), proxymodel.ResolvedAgain},
 		{s.word(0) == "server-template", "each address of the name becomes a server, whatever their number"},
 		{h2, "upgrades such as WebSocket fail with HTTP/2 servers"},
 		{!h2 && s.has("alpn") && s.options["alpn"] != "http/1.1", "alpn: the server gets HTTP/1.1"},
@@ -187,7 +187,7 @@ func (s server) noteDifferences(p *site.Pool, member site.Server, tls site.Serve
 	}
 }
 
-func (s server) member(r *reader) site.Server {
+func (s server) member(r *reader) proxymodel.Server {
 	number := func(option string) int {
 		n, err := strconv.Atoi(cmp.Or(s.options[option], "0"))
 		if err != nil {
@@ -195,7 +195,7 @@ func (s server) member(r *reader) site.Server {
 		}
 		return n
 	}
-	out := site.Server{Address: s.address, Backup: s.has("backup"), MaxConnections: number("maxconn")}
+	out := proxymodel.Server{Address: s.address, Backup: s.has("backup"), MaxConnections: number("maxconn")}
 	if s.has("check") {
 		out.CheckAddress, out.CheckPort = s.options["addr"], number("port")
 	}
@@ -208,7 +208,7 @@ func (s server) member(r *reader) site.Server {
 }
 
 // transport returns how HAProxy connects to a server.
-func (t *translator) transport(r *reader, s server) (protocol string, tls site.ServerTLS, proxy string) {
+func (t *translator) transport(r *reader, s server) (protocol string, tls proxymodel.ServerTLS, proxy string) {
 	switch {
 	case s.has("send-proxy-v2-ssl") || s.has("send-proxy-v2-ssl-cn"):
 		s.st.Approximate("the PROXY protocol has no fields about TLS")
@@ -221,7 +221,7 @@ func (t *translator) transport(r *reader, s server) (protocol string, tls site.S
 	h2 := t.http && (s.options["proto"] == "h2" || s.has("ssl") && s.options["alpn"] == "h2")
 	switch {
 	case s.options["proto"] == "fcgi":
-		r.fail(s.line, site.ErrWebServer)
+		r.fail(s.line, proxymodel.ErrWebServer)
 	case s.has("ssl") && !t.http:
 		r.fail(s.line, errors.New("a distributor encrypts only HTTP for servers"))
 	case s.has("ssl"):
@@ -230,7 +230,7 @@ func (t *translator) transport(r *reader, s server) (protocol string, tls site.S
 	return map[bool]string{true: "h2c"}[h2], tls, proxy
 }
 
-func (t *translator) serverTLS(s server) (out site.ServerTLS) {
+func (t *translator) serverTLS(s server) (out proxymodel.ServerTLS) {
 	sni, _ := parseSample(s.options["sni"])
 	if out.ServerName = s.options["verifyhost"]; sni.fetch == "str" {
 		out.ServerName = cmp.Or(out.ServerName, sni.arg)

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"regexp"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // lastAddress matches the samples that return the last address in a header field.
@@ -17,7 +17,7 @@ var (
 )
 
 // trustProxies translates the frontend's first http-request set-src, if a listener can express it.
-func (t *translator) trustProxies(to *site.Listener) {
+func (t *translator) trustProxies(to *proxymodel.Listener) {
 	rules := t.front.inherited("http-request", "set-src")
 	if rules == nil || t.front.mode() != "http" || to.MaxPerClient > 0 {
 		return
@@ -31,16 +31,16 @@ func (t *translator) trustProxies(to *site.Listener) {
 	_, c = findCriterion(regexp.MustCompile(`^(?:req\.)?hdr\((?i:`+m[1]+`)\) -m found$`), c, state{proxy: t.front}) // that is implied
 	if networks := t.test(c, l, state{proxy: t.front}).Networks(); networks != nil {
 		to.ForwardedFrom, to.ClientHeader, t.setSource = networks, m[1], l
-		t.trusted = site.Proxies{Networks: networks, ClientHeader: m[1]}
+		t.trusted = proxymodel.Proxies{Networks: networks, ClientHeader: m[1]}
 	}
 }
 
 // applySource evaluates the rule that trustProxies has translated.
-func (r *rule) applySource(s state) site.Rules {
+func (r *rule) applySource(s state) proxymodel.Rules {
 	if added, original := s.field(r.trusted.ClientHeader); added != nil || !original {
-		return site.Close(r.st, errSetSource)
+		return proxymodel.Close(r.st, errSetSource)
 	}
-	r.st.Differs(site.InvalidClient)
+	r.st.Differs(proxymodel.InvalidClient)
 	s.sourceSet = true
 	return r.next(s)
 }

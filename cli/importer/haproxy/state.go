@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // state is what is known of a request at some point of its evaluation. It is a value: each branch has its own.
@@ -15,10 +15,10 @@ type state struct {
 	line    *line    // whose condition is being evaluated
 
 	edits    []edit // of the request's fields, in order
-	response []site.Header
-	path     site.Path
+	response []proxymodel.Header
+	path     proxymodel.Path
 	vars     map[string]stored
-	limits   site.Policy
+	limits   proxymodel.Policy
 	users    map[string]bool // whether the request has the password of a user in a list, by the key of the list
 
 	timeouts struct{ server, tunnel *line } // of set-timeout
@@ -33,7 +33,7 @@ type state struct {
 
 // edit is a change of the request's fields as HAProxy makes it.
 type edit struct {
-	site.Header
+	proxymodel.Header
 	unknown bool // the value has no translation
 	implied bool // a distributor has the same effect by default
 }
@@ -58,15 +58,15 @@ func with[V any](m map[string]V, key string, value V) map[string]V {
 }
 
 // requestChanges returns the changes that a route needs.
-func (s state) requestChanges() (out []site.Header) {
+func (s state) requestChanges() (out []proxymodel.Header) {
 	for _, e := range s.edits {
 		switch {
 		case e.implied:
-			out = slices.DeleteFunc(slices.Clone(out), func(h site.Header) bool { return e.Matches(h.Name) })
+			out = slices.DeleteFunc(slices.Clone(out), func(h proxymodel.Header) bool { return e.Matches(h.Name) })
 		case e.unknown:
-			out = site.Apply(out, site.Header{Op: site.OpRemove, Name: e.Name})
+			out = proxymodel.Apply(out, proxymodel.Header{Op: proxymodel.OpRemove, Name: e.Name})
 		default:
-			out = site.Apply(out, e.Header)
+			out = proxymodel.Apply(out, e.Header)
 		}
 	}
 	return out
@@ -79,10 +79,10 @@ func (s state) field(name string) (values []edit, original bool) {
 		if !e.Matches(name) {
 			continue
 		}
-		if e.Op != site.OpAdd {
+		if e.Op != proxymodel.OpAdd {
 			values, original = nil, false
 		}
-		if e.Op != site.OpRemove {
+		if e.Op != proxymodel.OpRemove {
 			values = append(values, e)
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // visibleWords limits how many words of a line appear in comments and in the report. Lines that are not listed show only their keyword.
-var visibleWords = site.NewKeywords(map[string]string{
+var visibleWords = proxymodel.NewKeywords(map[string]string{
 	"global defaults frontend backend listen userlist resolvers peers cache program mailers ring http-errors log-forward bind server " +
 		"server-template default-server mode balance timeout:* errorfile retries default_backend use_backend use-server acl stick " +
 		"stick-table nameserver hold compression cookie monitor monitor-uri redirect http-request http-response http-after-response " +
@@ -18,7 +18,7 @@ var visibleWords = site.NewKeywords(map[string]string{
 })
 
 // visibleActions are those whose arguments are not secrets.
-var visibleActions = site.NewKeywords(map[string]string{
+var visibleActions = proxymodel.NewKeywords(map[string]string{
 	"allow accept deny reject tarpit silent-drop auth return redirect set-path replace-path replace-uri track-sc* use-service cache-*": "",
 })
 

@@ -4,16 +4,16 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // frontendTimeouts returns a timeout of each frontend with mode http.
-func (t *translator) frontendTimeouts(name string, byDefault time.Duration) (out []site.WrittenTimeout) {
+func (t *translator) frontendTimeouts(name string, byDefault time.Duration) (out []proxymodel.WrittenTimeout) {
 	for _, s := range t.all {
 		if (s.kind == "frontend" || s.kind == "listen") && s.mode() == "http" && !s.disabled() {
 			l := s.last("timeout", name)
-			out = append(out, site.WrittenTimeout{Duration: cmp.Or(l.timeout(), byDefault), By: l.statement()})
+			out = append(out, proxymodel.WrittenTimeout{Duration: cmp.Or(l.timeout(), byDefault), By: l.statement()})
 		}
 	}
 	return out
@@ -41,7 +41,7 @@ func (t *translator) setListenerTimeouts() {
 }
 
 // routeTimeouts returns the timeouts between the frontend and the selected backend.
-func (t *translator) routeTimeouts(s state) (out site.RouteTimeouts) {
+func (t *translator) routeTimeouts(s state) (out proxymodel.RouteTimeouts) {
 	client := t.front.last("timeout", "client")
 	server := cmp.Or(s.timeouts.server, s.backend.last("timeout", "server"))
 	tunnel := cmp.Or(s.timeouts.tunnel, s.backend.last("timeout", "tunnel"))
@@ -64,7 +64,7 @@ func (t *translator) routeTimeouts(s state) (out site.RouteTimeouts) {
 		out.Client = cmp.Or(own, distconf.DefaultTimeouts.Client)
 	}
 	idle := cmp.Or(out.Tunnel, distconf.DefaultTimeouts.Tunnel)
-	why := "WebSockets and event streams have the same timeout, which is " + site.FormatDuration(idle)
+	why := "WebSockets and event streams have the same timeout, which is " + proxymodel.FormatDuration(idle)
 	if server.timeout() < idle {
 		server.statement().Differs(why)
 	}

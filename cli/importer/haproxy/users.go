@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/distributor/passwords"
 )
 
@@ -45,37 +45,37 @@ var errOptionalPassword = errors.New("a route can require a password, but cannot
 
 // byUsers evaluates a line whose condition asks for users twice: for requests with a valid password, and for the others. Where only
 // the latter are refused, the result requires the password.
-func (t *translator) byUsers(c condition, l *line, s state, evaluate step) (_ site.Rules, ok bool) {
+func (t *translator) byUsers(c condition, l *line, s state, evaluate step) (_ proxymodel.Rules, ok bool) {
 	key, ok := undecidedUsers(c, s)
 	if !ok || !t.http {
 		return nil, false
 	}
-	assuming := func(valid bool) site.Rules {
+	assuming := func(valid bool) proxymodel.Rules {
 		assumed := s
 		assumed.users = with(s.users, key, valid)
 		return evaluate(assumed)
 	}
 	users, err := t.users(key)
 	if err != nil {
-		return site.Combine(assuming(false), assuming(true), []site.Cause{{By: l.st, Err: err}}, sameAction), true
+		return proxymodel.Combine(assuming(false), assuming(true), []proxymodel.Cause{{By: l.st, Err: err}}, sameAction), true
 	}
-	causes := []site.Cause{{By: l.st, Err: errOptionalPassword}}
-	return site.Combine(assuming(false), assuming(true), causes, func(anonymous, known *site.Action) *site.Action {
+	causes := []proxymodel.Cause{{By: l.st, Err: errOptionalPassword}}
+	return proxymodel.Combine(assuming(false), assuming(true), causes, func(anonymous, known *proxymodel.Action) *proxymodel.Action {
 		if anonymous.Same(known) || !anonymous.Refuses() {
 			return sameAction(anonymous, known)
 		}
 		realm := s.proxy.name
-		if i := slices.IndexFunc(anonymous.Response, func(h site.Header) bool { return h.Name == challengeField }); i >= 0 {
+		if i := slices.IndexFunc(anonymous.Response, func(h proxymodel.Header) bool { return h.Name == challengeField }); i >= 0 {
 			realm = strings.TrimSuffix(strings.TrimPrefix(anonymous.Response[i].Value, `Basic realm="`), `"`)
 		} else {
 			l.st.Approximate("requests without a valid password get 401")
 		}
-		auth := site.Policy{BasicAuth: &site.BasicAuth{Users: users, Realm: site.Realm(realm)}}
-		return site.Do(*known).Require(auth, l.st)[0].Action
+		auth := proxymodel.Policy{BasicAuth: &proxymodel.BasicAuth{Users: users, Realm: proxymodel.Realm(realm)}}
+		return proxymodel.Do(*known).Require(auth, l.st)[0].Action
 	}), true
 }
 
-func sameAction(a, b *site.Action) *site.Action {
+func sameAction(a, b *proxymodel.Action) *proxymodel.Action {
 	if a.Same(b) {
 		return a
 	}
@@ -85,9 +85,9 @@ func sameAction(a, b *site.Action) *site.Action {
 const challengeField = "WWW-Authenticate"
 
 // challenge translates http-request auth.
-func (r *rule) challenge(s state, realm string) site.Rules {
-	value := `Basic realm="` + site.Realm(cmp.Or(realm, s.proxy.name)) + `"`
-	return r.respond(s, r.line, site.Answer{Status: 401}, site.Header{Op: site.OpSet, Name: challengeField, Value: value})
+func (r *rule) challenge(s state, realm string) proxymodel.Rules {
+	value := `Basic realm="` + proxymodel.Realm(cmp.Or(realm, s.proxy.name)) + `"`
+	return r.respond(s, r.line, proxymodel.Answer{Status: 401}, proxymodel.Header{Op: proxymodel.OpSet, Name: challengeField, Value: value})
 }
 
 // users returns the users of a key as lines of an htpasswd file.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
@@ -17,13 +17,13 @@ import (
 
 // Result is an imported configuration.
 type Result struct {
-	Site *site.Site
+	Site *proxymodel.Site
 	File *distconf.File // nil without listeners
 	Text string
 }
 
 // Import translates a text with an importer.
-func Import(t *testing.T, read func(path string) (*site.Site, error), text string) Result {
+func Import(t *testing.T, read func(path string) (*proxymodel.Site, error), text string) Result {
 	t.Helper()
 	s, err := read(filetest.Temp(t, "old.conf", text))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
@@ -19,7 +19,7 @@ func (r Result) Exact() bool {
 }
 
 // ExpectNamed imports a text that must be exact. The report must name all lines that end with "# named", and no others.
-func ExpectNamed(t *testing.T, read func(path string) (*site.Site, error), text string) {
+func ExpectNamed(t *testing.T, read func(path string) (*proxymodel.Site, error), text string) {
 	t.Helper()
 	r := Import(t, read, text)
 	if !r.Exact() {
@@ -36,7 +36,7 @@ func ExpectNamed(t *testing.T, read func(path string) (*site.Site, error), text 
 
 // Damage imports a text many times, each time with the words of one line cut short or ending in a wrong value. The result must be an error
 // or a valid configuration.
-func Damage(t *testing.T, read func(path string) (*site.Site, error), text string) {
+func Damage(t *testing.T, read func(path string) (*proxymodel.Site, error), text string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "old.conf")
 	for _, at := range regexp.MustCompile(`[ =][^\s;{}#=]+`).FindAllStringIndex(text, -1) {

@@ -3,7 +3,7 @@ package keepalived
 import (
 	"bytes"
 	"fmt"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 	"maps"
 	"regexp"
 	"slices"
@@ -100,6 +100,6 @@ var background = regexp.MustCompile(`(?m)^[^#\n]*(\bnohup\b|[^&]&[ \t]*$)`)
 
 // startsInBackground reports whether a shell script on this host starts a process in the background.
 func startsInBackground(path string) bool {
-	script, _ := plaintext.ReadFile(path, plaintext.MaxFile) // it may be unreadable for this user
+	script, _ := textfile.ReadFile(path, textfile.MaxFile) // it may be unreadable for this user
 	return bytes.HasPrefix(script, []byte("#!")) && background.Match(script)
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // Limits for the size of a configuration: definitions and sequences can turn a few lines into millions.
@@ -40,7 +40,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%s: %s", e.At, e.Text) }
 func (r *reader) file(path string, from Place, depth int) error {
 	open := os.Open // the file of the command line may be a pipe
 	if depth > 0 {
-		open = plaintext.Open
+		open = textfile.Open
 	}
 	f, err := open(path)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/distributor/passwords"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // access is the translation of the directives that accept or refuse clients.
@@ -18,8 +18,8 @@ type access struct {
 	*leaf
 	list       []*directive // allow and deny
 	satisfyAny bool
-	auth       site.Policy
-	limit      site.Policy
+	auth       proxymodel.Policy
+	limit      proxymodel.Policy
 }
 
 // accessValues returns the texts with variables on which access depends.
@@ -33,11 +33,11 @@ func (t *translator) accessValues(s state) string {
 
 func (l *leaf) access() access {
 	a := access{leaf: l, list: l.takeAll("allow", "deny"), satisfyAny: l.take("satisfy").arg(0) == "any"}
-	a.auth = site.Policy{BasicAuth: l.basicAuth(), ForwardAuth: l.forwardAuth()}
+	a.auth = proxymodel.Policy{BasicAuth: l.basicAuth(), ForwardAuth: l.forwardAuth()}
 	if a.auth.ForwardAuth != nil && l.server.scope.has("if") {
 		l.checkServerConditions(l.scope.last("auth_request"))
 	}
-	a.limit = site.Policy{RateLimit: l.rateLimit()}
+	a.limit = proxymodel.Policy{RateLimit: l.rateLimit()}
 	if a.satisfyAny && a.auth.BasicAuth != nil && a.auth.ForwardAuth != nil {
 		l.scope.last("satisfy").st.Approximate("clients need both the password and the approval of the service")
 	}
@@ -45,11 +45,11 @@ func (l *leaf) access() access {
 }
 
 // apply returns the rules that check access, and then continue with the given ones.
-func (a access) apply(rules site.Rules) site.Rules {
+func (a access) apply(rules proxymodel.Rules) proxymodel.Rules {
 	by := a.statementOf(a.state)
-	out := rules.Map(func(x *site.Action) {
-		policy := site.Policy{BasicAuth: a.auth.BasicAuth, ForwardAuth: a.connectService(x)}
-		*x = *site.Do(*x).Require(policy, by)[0].Action
+	out := rules.Map(func(x *proxymodel.Action) {
+		policy := proxymodel.Policy{BasicAuth: a.auth.BasicAuth, ForwardAuth: a.connectService(x)}
+		*x = *proxymodel.Do(*x).Require(policy, by)[0].Action
 	})
 	if a.list == nil {
 		return out.Require(a.limit, by)
@@ -59,7 +59,7 @@ func (a access) apply(rules site.Rules) site.Rules {
 		allowed = rules
 	}
 	if !a.satisfyAny || a.auth.BasicAuth == nil && a.auth.ForwardAuth == nil {
-		denied = a.respond(a.state, a.list[len(a.list)-1], site.Answer{Status: 403})
+		denied = a.respond(a.state, a.list[len(a.list)-1], proxymodel.Answer{Status: 403})
 	}
 	for end := len(a.list); end > 0; { // directives of one kind in a row are one condition
 		start := end - 1
@@ -70,14 +70,14 @@ func (a access) apply(rules site.Rules) site.Rules {
 		if a.list[start].name == "deny" {
 			then = denied
 		}
-		out, end = site.If(a.server.matchesClients(a.list[start:end]), then, out), start
+		out, end = proxymodel.If(a.server.matchesClients(a.list[start:end]), then, out), start
 	}
 	return out.Require(a.limit, by)
 }
 
 // connectService prepares an action for the authentication service, and returns the settings for it. The action removes the fields
 // that the service provides; it now copies them instead.
-func (a access) connectService(x *site.Action) *site.ForwardAuth {
+func (a access) connectService(x *proxymodel.Action) *proxymodel.ForwardAuth {
 	f := a.auth.ForwardAuth
 	if f == nil || x.ForwardAuth != nil && x.ForwardAuth.Pool == f.Pool && x.ForwardAuth.URI == f.URI { // after try_files
 		return nil
@@ -85,38 +85,38 @@ func (a access) connectService(x *site.Action) *site.ForwardAuth {
 	out := *f
 	out.CopyHeaders = nil
 	for _, field := range f.CopyHeaders {
-		removal := site.Header{Op: site.OpRemove, Name: field[strings.Index(field, ">")+1:]}
+		removal := proxymodel.Header{Op: proxymodel.OpRemove, Name: field[strings.Index(field, ">")+1:]}
 		if x.Pool == "" || slices.Contains(x.Request, removal) {
 			out.CopyHeaders = append(out.CopyHeaders, field)
-			x.Request = slices.DeleteFunc(slices.Clone(x.Request), func(h site.Header) bool { return h == removal })
+			x.Request = slices.DeleteFunc(slices.Clone(x.Request), func(h proxymodel.Header) bool { return h == removal })
 		}
 	}
 	for _, h := range a.forService {
-		if !slices.ContainsFunc(x.Request, func(own site.Header) bool { return own.Op == site.OpSet && own.Matches(h.Name) }) {
-			x.Request = site.Apply(x.Request, h)
+		if !slices.ContainsFunc(x.Request, func(own proxymodel.Header) bool { return own.Op == proxymodel.OpSet && own.Matches(h.Name) }) {
+			x.Request = proxymodel.Apply(x.Request, h)
 		}
 	}
 	return &out
 }
 
 // matchesClients returns the condition that one of the allow or deny directives matches.
-func (s *server) matchesClients(list []*directive) site.Cond {
-	var networks []site.Value
-	unknown := site.Never
+func (s *server) matchesClients(list []*directive) proxymodel.Cond {
+	var networks []proxymodel.Value
+	unknown := proxymodel.Never
 	for _, d := range list {
-		switch p, err := site.ParseNetwork(d.arg(0)); {
+		switch p, err := proxymodel.ParseNetwork(d.arg(0)); {
 		case d.arg(0) == "all":
-			return site.Always
+			return proxymodel.Always
 		case err == nil:
-			networks = append(networks, site.Network(p))
-		case d.arg(0) != site.SocketPrefix:
-			unknown = site.Unknown(d.st, errors.New("not an address or a network"))
+			networks = append(networks, proxymodel.Network(p))
+		case d.arg(0) != proxymodel.SocketPrefix:
+			unknown = proxymodel.Unknown(d.st, errors.New("not an address or a network"))
 		}
 	}
-	return s.client(site.Test(site.KeyClient, "", networks...)).Or(unknown)
+	return s.client(proxymodel.Test(proxymodel.KeyClient, "", networks...)).Or(unknown)
 }
 
-func (l *leaf) basicAuth() *site.BasicAuth {
+func (l *leaf) basicAuth() *proxymodel.BasicAuth {
 	d, file := l.take("auth_basic"), l.take("auth_basic_user_file")
 	realm, path := l.expand(d.arg(0), l.state), l.expand(file.arg(0), l.state)
 	switch {
@@ -126,23 +126,23 @@ func (l *leaf) basicAuth() *site.BasicAuth {
 		l.fail(d, errors.New("the realm and the file of users cannot depend on the request"))
 		return nil
 	}
-	if site.Realm(realm) != realm {
+	if proxymodel.Realm(realm) != realm {
 		d.st.Differs("a realm has at most 200 ASCII characters, without quotes")
 	}
 	if unsupportedUsers(l.absolute(path)) {
 		file.st.Approximate("a distributor does not start with this file, as it cannot read a line; set the passwords with htpasswd -B")
 	}
-	return &site.BasicAuth{UsersFile: l.absolute(path), Realm: site.Realm(realm)}
+	return &proxymodel.BasicAuth{UsersFile: l.absolute(path), Realm: proxymodel.Realm(realm)}
 }
 
 // unsupportedUsers reports whether a distributor would reject an htpasswd file. The file may exist only on the old host.
 func unsupportedUsers(path string) bool {
-	content, _ := plaintext.ReadFile(path, plaintext.MaxFile) // an unreadable file counts as missing
+	content, _ := textfile.ReadFile(path, textfile.MaxFile) // an unreadable file counts as missing
 	_, err := passwords.Parse(content)
 	return err != nil
 }
 
-func (l *leaf) rateLimit() (out *site.RateLimit) {
+func (l *leaf) rateLimit() (out *proxymodel.RateLimit) {
 	status, dryRun := l.take("limit_req_status"), l.take("limit_req_dry_run")
 	if dryRun.arg(0) == "on" {
 		dryRun.st.Differs("requests above the limit are not logged")
@@ -174,9 +174,9 @@ func (l *leaf) rateLimit() (out *site.RateLimit) {
 var fieldKey = regexp.MustCompile(`^\$\{http_(\w+)\}$`)
 
 // rateKey returns a limit that counts by the key of a zone, and whether there is one.
-func rateKey(key string) (site.RateLimit, bool) {
-	if m := fieldKey.FindStringSubmatch(key); m != nil && !site.IsForwarded(fieldName(m[1])) {
-		return site.RateLimit{Key: "header", Name: fieldName(m[1])}, true
+func rateKey(key string) (proxymodel.RateLimit, bool) {
+	if m := fieldKey.FindStringSubmatch(key); m != nil && !proxymodel.IsForwarded(fieldName(m[1])) {
+		return proxymodel.RateLimit{Key: "header", Name: fieldName(m[1])}, true
 	}
-	return site.RateLimit{}, key == "${remote_addr}"
+	return proxymodel.RateLimit{}, key == "${remote_addr}"
 }

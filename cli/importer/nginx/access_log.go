@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // accessLog enables the access log. It goes to the journal, as the distributor's user cannot write to the files of nginx.
@@ -22,7 +22,7 @@ func (t *translator) accessLog(http *scope) {
 		case !enabled:
 			d.st.Done("")
 		case conditional || d.arg(0) == "off":
-			d.st.Approximate(site.LogsEverything)
+			d.st.Approximate(proxymodel.LogsEverything)
 		}
 	}
 	for _, format := range http.own("log_format") {
@@ -39,7 +39,7 @@ func (t *translator) noteLogFilters(format *directive) {
 		logged[variableName(v)] = true
 	}
 	if !slices.ContainsFunc([]string{"request", "request_uri", "args", "query_string"}, func(name string) bool { return logged[name] }) {
-		format.st.Approximate(site.LogsQueries)
+		format.st.Approximate(proxymodel.LogsQueries)
 	}
 	for _, original := range []string{"remote_addr", "remote_user", "http_referer", "http_user_agent"} {
 		for name := range logged {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 var (
@@ -37,9 +37,9 @@ func (s *server) realIP(defaultHeader string) (out realIP) {
 	}
 	out = realIP{header: strings.ToLower(cmp.Or(header.arg(0), defaultHeader)), by: from[0]}
 	for _, d := range from {
-		if p, err := site.ParseNetwork(d.arg(0)); err == nil {
+		if p, err := proxymodel.ParseNetwork(d.arg(0)); err == nil {
 			out.networks += p.String() + " "
-		} else if d.arg(0) != site.SocketPrefix {
+		} else if d.arg(0) != proxymodel.SocketPrefix {
 			return realIP{header: unknownProxies, networks: "0.0.0.0/0 ::/0", by: d}
 		}
 	}
@@ -48,10 +48,10 @@ func (s *server) realIP(defaultHeader string) (out realIP) {
 
 // clients translates which proxies may report the client's address. If a server's $remote_addr can differ from the client of routes,
 // its conditions on it become uncertain.
-func (t *translator) clients(l *site.Listener) {
+func (t *translator) clients(l *proxymodel.Listener) {
 	x := t.socket
 	defaultHeader := "X-Real-IP"
-	if l.Protocol == site.TCP {
+	if l.Protocol == proxymodel.TCP {
 		defaultHeader = "proxy_protocol"
 	}
 	first, uniform := x.servers[0].realIP(defaultHeader), true
@@ -70,8 +70,8 @@ func (t *translator) clients(l *site.Listener) {
 	case uniform && first.networks != "" && !slices.Contains([]string{"proxy_protocol", "forwarded", unknownProxies}, first.header):
 		l.ForwardedFrom, x.forwarded = strings.Fields(first.networks), true
 		l.ClientHeader = cmp.Or(x.servers[0].scope.last("real_ip_header").arg(0), defaultHeader)
-		x.proxies = site.Proxies{Networks: l.ForwardedFrom, ClientHeader: l.ClientHeader}
-		cmp.Or(x.servers[0].scope.last("real_ip_header"), first.by).st.Differs(site.InvalidClient)
+		x.proxies = proxymodel.Proxies{Networks: l.ForwardedFrom, ClientHeader: l.ClientHeader}
+		cmp.Or(x.servers[0].scope.last("real_ip_header"), first.by).st.Differs(proxymodel.InvalidClient)
 	}
 	for _, s := range x.servers {
 		s.client = x.clientView(s, s.realIP(defaultHeader), uniform)
@@ -79,9 +79,9 @@ func (t *translator) clients(l *site.Listener) {
 }
 
 // clientView returns the function that turns a condition on the client of a route into one on the server's $remote_addr.
-func (x *socket) clientView(s *server, ip realIP, uniform bool) func(site.Cond) site.Cond {
-	unless := func(differs site.Cond, by *site.Statement, err error) func(site.Cond) site.Cond {
-		return func(c site.Cond) site.Cond { return pick(differs, site.Unknown(by, err), c) }
+func (x *socket) clientView(s *server, ip realIP, uniform bool) func(proxymodel.Cond) proxymodel.Cond {
+	unless := func(differs proxymodel.Cond, by *proxymodel.Statement, err error) func(proxymodel.Cond) proxymodel.Cond {
+		return func(c proxymodel.Cond) proxymodel.Cond { return pick(differs, proxymodel.Unknown(by, err), c) }
 	}
 	recursive, mismatch := ip.header == "x-forwarded-for", errRecursive // of the distributor
 	if recursive {
@@ -91,26 +91,26 @@ func (x *socket) clientView(s *server, ip realIP, uniform bool) func(site.Cond) 
 	}
 	switch {
 	case x.proxy && (!uniform || ip.header != "proxy_protocol"):
-		return unless(site.Always, x.by, errRealIP)
+		return unless(proxymodel.Always, x.by, errRealIP)
 	case x.proxy, ip.header == "", ip.header == "proxy_protocol", x.forwarded && s.scope.on("real_ip_recursive") == recursive:
-		return func(c site.Cond) site.Cond { return c }
+		return func(c proxymodel.Cond) proxymodel.Cond { return c }
 	case x.forwarded:
 		if recursive {
 			s.scope.last("real_ip_header").st.Differs("the client is the last address that is not trusted, as with real_ip_recursive on")
 		}
-		list := site.Test(site.KeyHeader, http.CanonicalHeaderKey(ip.header), site.Value{Match: site.Contains, Text: ","})
+		list := proxymodel.Test(proxymodel.KeyHeader, http.CanonicalHeaderKey(ip.header), proxymodel.Value{Match: proxymodel.Contains, Text: ","})
 		return unless(list, ip.by.st, mismatch)
 	}
 	ip.by.st.Omit(errRealIP.Error())
-	var trusted []site.Value
+	var trusted []proxymodel.Value
 	for text := range strings.FieldsSeq(ip.networks) {
-		trusted = append(trusted, site.Value{Text: text})
+		trusted = append(trusted, proxymodel.Value{Text: text})
 	}
-	return unless(site.Test(site.KeyClient, "", trusted...), ip.by.st, errRealIP)
+	return unless(proxymodel.Test(proxymodel.KeyClient, "", trusted...), ip.by.st, errRealIP)
 }
 
 // connectionLimit translates limit_conn. A distributor has one limit for each listener, which is the lowest of all.
-func (t *translator) connectionLimit(l *site.Listener) {
+func (t *translator) connectionLimit(l *proxymodel.Listener) {
 	for _, s := range t.socket.servers {
 		for _, d := range slices.Concat(s.takeAll("limit_conn"), descendants(s.block, "limit_conn")) {
 			n, err := strconv.Atoi(d.arg(1))

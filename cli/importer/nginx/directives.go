@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // harmless lists the directives that neither restrict nor change requests and responses, with the reason.
-var harmless = site.NewKeywords(map[string]string{
+var harmless = proxymodel.NewKeywords(map[string]string{
 	"events http stream server upstream map geo split_clients include": "",
 	"user pid daemon master_process worker_* working_directory lock_file env thread_pool timer_resolution pcre_jit load_module " +
 		"debug_points ssl_engine use multi_accept accept_mutex* debug_connection": "set in the systemd unit, or not needed",
@@ -48,7 +48,7 @@ var harmless = site.NewKeywords(map[string]string{
 
 // differing has the consequences of the harmless directives whose absence clients, servers or operators can notice. The report lists the
 // others as not needed.
-var differing = site.NewKeywords(map[string]string{
+var differing = proxymodel.NewKeywords(map[string]string{
 	"access_log log_format":   "requests are logged to the journal, in the combined format",
 	"worker_shutdown_timeout": "a reload closes no connections, and timeouts: drain limits a stop",
 	"keepalive_requests keepalive_disable keepalive_min_timeout": "a connection can have any number of requests",
@@ -72,7 +72,7 @@ var differing = site.NewKeywords(map[string]string{
 
 	"server_name_in_redirect port_in_redirect absolute_redirect": "redirects to a path are relative",
 
-	"ssl_session_* ssl_prefer_server_ciphers ssl_dhparam ssl_ciphers ssl_ecdh_curve ssl_early_data proxy_ssl_* grpc_ssl_*": site.OwnTLS,
+	"ssl_session_* ssl_prefer_server_ciphers ssl_dhparam ssl_ciphers ssl_ecdh_curve ssl_early_data proxy_ssl_* grpc_ssl_*": proxymodel.OwnTLS,
 })
 
 // equivalent lists the harmless directives with the value that describes a distributor.
@@ -83,13 +83,13 @@ var equivalent = []string{
 }
 
 // omitted lists the directives that change the behaviour, but whose absence opens nothing, with the consequence.
-var omitted = site.NewKeywords(map[string]string{
+var omitted = proxymodel.NewKeywords(map[string]string{
 	"proxy_cache proxy_store proxy_ignore_headers proxy_force_ranges slice": "a distributor has no cache, so servers get " +
 		"every request",
 	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
 	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
 	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
-	"proxy_cookie_flags":          site.CookieAttributes,
+	"proxy_cookie_flags":          proxymodel.CookieAttributes,
 	"auth_delay":                  "a failed authentication is not delayed",
 	"gunzip gunzip_buffers":       "responses are not decompressed",
 	"proxy_bind grpc_bind":        "the kernel selects the source address",
@@ -100,13 +100,13 @@ var omitted = site.NewKeywords(map[string]string{
 })
 
 // switches are unsupported directives whose default is off.
-var switches = site.NewKeywords(map[string]string{
+var switches = proxymodel.NewKeywords(map[string]string{
 	"modsecurity ssi pagespeed image_filter xslt_stylesheet auth_jwt auth_ldap auth_pam auth_gss auth_digest userid dav_methods " +
 		"passenger_enabled proxy_cookie_domain ssl_ocsp ssl proxy_ssl fancyindex": "",
 })
 
 // reasons explains why unsupported directives close their scope.
-var reasons = site.NewKeywords(map[string]string{
+var reasons = proxymodel.NewKeywords(map[string]string{
 	"sub_filter add_before_body add_after_body ssi image_filter xslt_stylesheet proxy_set_body": "a distributor does not change bodies",
 	"proxy_method proxy_pass_request_*":             "a distributor forwards the method, header and body of a request",
 	"proxy_cookie_domain":                           "a distributor changes only the path of cookies; set the attribute in the application",
@@ -118,7 +118,7 @@ var reasons = site.NewKeywords(map[string]string{
 })
 
 // exceptions are the directives that match a prefix in harmless, but restrict requests or run code.
-var exceptions = site.NewKeywords(map[string]string{"proxy_cache_purge ssl_session_fetch_by_* ssl_session_store_by_*": ""})
+var exceptions = proxymodel.NewKeywords(map[string]string{"proxy_cache_purge ssl_session_fetch_by_* ssl_session_store_by_*": ""})
 
 // harmlessReason returns why a directive is harmless. ok is false if it is not known to be.
 func harmlessReason(name string) (why string, ok bool) {
@@ -137,7 +137,7 @@ func isTranslated(name string, readers []reader) bool {
 
 // untranslated returns the directives in a scope that none of the readers has translated, and that are not known to be safe.
 // irrelevant are the prefixes of known directives that nginx ignores for these requests.
-func (t *translator) untranslated(s *scope, irrelevant []string, readers ...reader) (causes []site.Cause) {
+func (t *translator) untranslated(s *scope, irrelevant []string, readers ...reader) (causes []proxymodel.Cause) {
 	var pending []*directive
 	for x := s; x != nil; x = x.outer {
 		var names []string
@@ -150,7 +150,7 @@ func (t *translator) untranslated(s *scope, irrelevant []string, readers ...read
 	}
 	for _, d := range pending {
 		if err := t.missing[d]; err != nil {
-			causes = append(causes, site.Cause{By: d.st, Err: err})
+			causes = append(causes, proxymodel.Cause{By: d.st, Err: err})
 			continue
 		}
 		_, isSwitch := switches.Lookup(d.name)
@@ -164,11 +164,11 @@ func (t *translator) untranslated(s *scope, irrelevant []string, readers ...read
 		case isOmitted:
 			inForce.st.Omit(consequence)
 		default:
-			err := site.ErrUnknown
+			err := proxymodel.ErrUnknown
 			if why, ok := reasons.Lookup(d.name); ok {
 				err = errors.New(why)
 			}
-			causes = append(causes, site.Cause{By: d.st, Err: err})
+			causes = append(causes, proxymodel.Cause{By: d.st, Err: err})
 		}
 	}
 	return causes

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cli/importer/importtest"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 func TestDirectivesThatResembleHarmlessOnes(t *testing.T) {
@@ -23,7 +23,7 @@ func TestDirectivesThatResembleHarmlessOnes(t *testing.T) {
 }
 
 func TestHeaderLimit(t *testing.T) {
-	for directives, want := range map[string]site.HeaderLimit{
+	for directives, want := range map[string]proxymodel.HeaderLimit{
 		"":                                    {Size: "8k", Buffers: 4},
 		"large_client_header_buffers 4 128k;": {},
 		"client_header_buffer_size 128k;":     {},
@@ -48,7 +48,7 @@ func TestCaveatsOfChangedPaths(t *testing.T) {
 
 func TestLoadDoesNotMoveHashedClients(t *testing.T) {
 	r := importtest.Import(t, Read, "upstream app { ip_hash; server 10.0.0.1; server 10.0.0.2; } server {"+app+"}")
-	if got := r.File.Pools[0].Hash.Factor; got != site.MaxBalanceFactor {
+	if got := r.File.Pools[0].Hash.Factor; got != proxymodel.MaxBalanceFactor {
 		t.Errorf("got %d\n%s", got, r.Text)
 	}
 }

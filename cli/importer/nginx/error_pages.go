@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // errorPages translates error_page. It also returns the directives that have no page.
-func (l *leaf) errorPages() (pages site.Fields, omitted []*directive) {
+func (l *leaf) errorPages() (pages proxymodel.Fields, omitted []*directive) {
 	for _, d := range l.takeAll("error_page") {
 		codes := errorStatuses(d)
 		if l.scope.last("auth_request") != nil { // see signIn
@@ -25,7 +25,7 @@ func (l *leaf) errorPages() (pages site.Fields, omitted []*directive) {
 			omitted = append(omitted, d)
 			continue
 		}
-		if !site.PageExists(file, d.st) {
+		if !proxymodel.PageExists(file, d.st) {
 			omitted = append(omitted, d)
 			continue
 		}
@@ -34,8 +34,8 @@ func (l *leaf) errorPages() (pages site.Fields, omitted []*directive) {
 			if status < 400 {
 				d.st.Omit("only errors have pages")
 				omitted = append(omitted, d)
-			} else if !slices.ContainsFunc(pages, func(f site.Field) bool { return f.Name == code }) {
-				pages = append(pages, site.Field{Name: code, Value: file})
+			} else if !slices.ContainsFunc(pages, func(f proxymodel.Field) bool { return f.Name == code }) {
+				pages = append(pages, proxymodel.Field{Name: code, Value: file})
 			}
 		}
 	}
@@ -49,7 +49,7 @@ func errorStatuses(d *directive) []string {
 }
 
 // interceptErrors sets the error pages of a request that is passed on.
-func (l *leaf) interceptErrors(a *site.Action, prefix string) {
+func (l *leaf) interceptErrors(a *proxymodel.Action, prefix string) {
 	pages, omitted := l.errorPages()
 	if a.ErrorPages = pages; l.take(prefix+"intercept_errors").arg(0) != "on" {
 		return
@@ -58,7 +58,7 @@ func (l *leaf) interceptErrors(a *site.Action, prefix string) {
 		l.fail(d, errors.New("clients would get the error responses of servers that nginx replaces"))
 	}
 	if pages != nil {
-		a.ErrorPages = append(pages, site.Field{Name: "intercept", Value: true})
+		a.ErrorPages = append(pages, proxymodel.Field{Name: "intercept", Value: true})
 	}
 }
 

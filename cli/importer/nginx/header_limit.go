@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 const headerCeiling = "a header can have at most 64 KiB"
@@ -15,20 +15,20 @@ type headerBuffers struct{ count, size int }
 
 // headerLimit returns the limit of the listener. nginx uses the buffers of the default server until it has read the Host field, and
 // then the buffers of the requested server, so the lowest values apply.
-func (t *translator) headerLimit() site.HeaderLimit {
+func (t *translator) headerLimit() proxymodel.HeaderLimit {
 	own := map[*server]headerBuffers{}
-	lowest := headerBuffers{site.MaxHeaderFields, site.MaxHeaderSize}
+	lowest := headerBuffers{proxymodel.MaxHeaderFields, proxymodel.MaxHeaderSize}
 	for _, s := range t.socket.servers {
 		own[s] = s.headerBuffers()
 		lowest = headerBuffers{min(lowest.count, own[s].count), min(lowest.size, own[s].size)}
 	}
 	for s, b := range own {
-		if b.size > lowest.size || b.count > lowest.count && lowest.size < site.MaxHeaderSize {
+		if b.size > lowest.size || b.count > lowest.count && lowest.size < proxymodel.MaxHeaderSize {
 			cmp.Or(s.scope.last("large_client_header_buffers"), s.directive).st.Approximate(
 				"the smallest buffers of all servers on the port apply; raise header_limit of the listener to accept larger headers")
 		}
 	}
-	return site.NewHeaderLimit(lowest.size, lowest.count, site.MaxHeaderFields)
+	return proxymodel.NewHeaderLimit(lowest.size, lowest.count, proxymodel.MaxHeaderFields)
 }
 
 // headerBuffers translates large_client_header_buffers, and client_header_buffer_size for the buffer that nginx fills before those.
@@ -36,9 +36,9 @@ func (s *server) headerBuffers() headerBuffers {
 	out := headerBuffers{4, 8 << 10}
 	if d := s.take("large_client_header_buffers"); d != nil {
 		count, err := strconv.Atoi(d.arg(0))
-		if size, ok := site.ParseSize(d.arg(1)); ok && err == nil && count > 0 && size >= site.MinHeaderSize {
-			out = headerBuffers{min(count, site.MaxHeaderFields), min(size, site.MaxHeaderSize)}
-			if out.count*size > site.MaxHeaderSize {
+		if size, ok := proxymodel.ParseSize(d.arg(1)); ok && err == nil && count > 0 && size >= proxymodel.MinHeaderSize {
+			out = headerBuffers{min(count, proxymodel.MaxHeaderFields), min(size, proxymodel.MaxHeaderSize)}
+			if out.count*size > proxymodel.MaxHeaderSize {
 				d.st.Differs(headerCeiling)
 			}
 		} else {
@@ -46,12 +46,12 @@ func (s *server) headerBuffers() headerBuffers {
 		}
 	}
 	d := s.take("client_header_buffer_size")
-	first, _ := site.ParseSize(cmp.Or(d.arg(0), "1k"))
-	if first > site.MaxHeaderSize {
+	first, _ := proxymodel.ParseSize(cmp.Or(d.arg(0), "1k"))
+	if first > proxymodel.MaxHeaderSize {
 		d.st.Differs(headerCeiling)
-		first = site.MaxHeaderSize
+		first = proxymodel.MaxHeaderSize
 	}
-	if first > out.size && first < site.MaxHeaderSize {
+	if first > out.size && first < proxymodel.MaxHeaderSize {
 		cmp.Or(d, s.scope.last("large_client_header_buffers")).st.Approximate(
 			"header_limit has buffers of one size, so it rejects some headers that nginx accepts")
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // responseDirectives change the responses of nginx and of servers.
@@ -16,7 +16,7 @@ var responseDirectives = []string{"add_header", "expires", "more_set_headers", "
 // headerValues returns the texts with variables on which the fields for servers depend.
 func (t *translator) headerValues(s state, pass *directive) (out string) {
 	for _, d := range s.scope.all(strings.TrimSuffix(pass.name, "pass") + "set_header") {
-		if !site.IsFraming(d.arg(0)) && !t.keepsForwarded(d, s) {
+		if !proxymodel.IsFraming(d.arg(0)) && !t.keepsForwarded(d, s) {
 			out += d.arg(1) + " "
 		}
 	}
@@ -29,7 +29,7 @@ func (t *translator) keepsForwarded(d *directive, s state) bool {
 	if b := t.tables[variableName(value)]; b != nil {
 		value = b.fallback
 	}
-	return site.IsForwarded(d.arg(0)) && t.expand(value, s) == fieldVariable(d.arg(0))
+	return proxymodel.IsForwarded(d.arg(0)) && t.expand(value, s) == fieldVariable(d.arg(0))
 }
 
 func fieldVariable(name string) string {
@@ -37,15 +37,15 @@ func fieldVariable(name string) string {
 }
 
 // requestHeaders returns the changes of header fields on the way to a server.
-func (l *leaf) requestHeaders(to target) (out []site.Header) {
+func (l *leaf) requestHeaders(to target) (out []proxymodel.Header) {
 	l.takeAll("underscores_in_headers")
 	if l.take("ignore_invalid_headers").arg(0) != "off" { // nginx drops these fields
-		out = []site.Header{{Op: site.OpRemove, Name: "*.*"}}
+		out = []proxymodel.Header{{Op: proxymodel.OpRemove, Name: "*.*"}}
 	}
 	if !l.server.keepsUnderscores() {
-		out = append(out, site.Header{Op: site.OpRemove, Name: "*_*"})
+		out = append(out, proxymodel.Header{Op: proxymodel.OpRemove, Name: "*_*"})
 	}
-	host := []site.Header{{Op: site.OpSet, Name: "Host", Value: to.hostField()}}
+	host := []proxymodel.Header{{Op: proxymodel.OpSet, Name: "Host", Value: to.hostField()}}
 	for _, d := range l.takeAll(to.prefix + "set_header") {
 		if strings.EqualFold(d.arg(0), "Host") {
 			if host == nil {
@@ -54,23 +54,23 @@ func (l *leaf) requestHeaders(to target) (out []site.Header) {
 			host = nil
 		}
 		h, ok := l.requestHeader(d, to)
-		if ok && slices.ContainsFunc(out, func(o site.Header) bool { return o.Op == site.OpSet && o.Matches(h.Name) }) {
-			if h.Op == site.OpSet { // nginx sends both fields
-				out = append(out, site.Header{Op: site.OpAdd, Name: h.Name, Value: h.Value})
+		if ok && slices.ContainsFunc(out, func(o proxymodel.Header) bool { return o.Op == proxymodel.OpSet && o.Matches(h.Name) }) {
+			if h.Op == proxymodel.OpSet { // nginx sends both fields
+				out = append(out, proxymodel.Header{Op: proxymodel.OpAdd, Name: h.Name, Value: h.Value})
 			}
 		} else if ok {
-			out = site.Apply(out, h)
+			out = proxymodel.Apply(out, h)
 		}
 	}
 	return append(out, host...)
 }
 
 // requestHeader returns the change for a proxy_set_header. ok is false if a distributor sends that value by default.
-func (l *leaf) requestHeader(d *directive, to target) (h site.Header, ok bool) {
+func (l *leaf) requestHeader(d *directive, to target) (h proxymodel.Header, ok bool) {
 	name := d.arg(0)
 	value := strings.ReplaceAll(l.expand(d.arg(1), l.state), "${proxy_host}", to.hostField())
 	switch {
-	case site.IsFraming(name):
+	case proxymodel.IsFraming(name):
 		const why = "a distributor manages connections, and forwards upgrades such as WebSocket"
 		d.st.Done(why)
 		if value != fieldVariable(name) && (!strings.EqualFold(name, "Connection") || strings.EqualFold(value, "close")) {
@@ -79,7 +79,7 @@ func (l *leaf) requestHeader(d *directive, to target) (h site.Header, ok bool) {
 		return h, false
 	case l.namesLoginPage(name, value):
 		d.st.Differs("the field is removed, as it would lead back to the login page; sign_in passes the requested URL in the query")
-		return site.Header{Op: site.OpRemove, Name: name}, true
+		return proxymodel.Header{Op: proxymodel.OpRemove, Name: name}, true
 	case l.keepsForwarded(d, l.state):
 		d.st.Approximate("the field is kept only if forwarded_from of the listener has the network of the proxy in front")
 		return h, false
@@ -90,8 +90,8 @@ func (l *leaf) requestHeader(d *directive, to target) (h site.Header, ok bool) {
 	if strings.Contains(text, "{user}") && l.scope.last("auth_basic") == nil {
 		err = errors.New("a distributor knows the user only with basic_auth")
 	}
-	if h = (site.Header{Op: site.OpSet, Name: name, Value: text}); err == nil {
-		err = site.CheckHeader(h, true)
+	if h = (proxymodel.Header{Op: proxymodel.OpSet, Name: name, Value: text}); err == nil {
+		err = proxymodel.CheckHeader(h, true)
 	}
 	switch {
 	case strings.EqualFold(name, "Host") && (err != nil || text == ""):
@@ -101,7 +101,7 @@ func (l *leaf) requestHeader(d *directive, to target) (h site.Header, ok bool) {
 	case err == nil && text != "":
 		return h, true
 	}
-	return site.Header{Op: site.OpRemove, Name: name}, true
+	return proxymodel.Header{Op: proxymodel.OpRemove, Name: name}, true
 }
 
 // sentByDefault reports whether a distributor sets a field to the expanded value anyway.
@@ -118,7 +118,7 @@ func (l *leaf) sentByDefault(name, value string) bool {
 }
 
 // hiddenHeaders returns the fields that nginx removes from the responses of servers.
-func (l *leaf) hiddenHeaders(prefix string) (out []site.Header) {
+func (l *leaf) hiddenHeaders(prefix string) (out []proxymodel.Header) {
 	names := []string{"Server", "X-Accel-*"}
 	for _, d := range l.takeAll(prefix + "hide_header") {
 		names = append(names, d.arg(0))
@@ -130,24 +130,24 @@ func (l *leaf) hiddenHeaders(prefix string) (out []site.Header) {
 		}
 	}
 	for _, name := range names {
-		h := site.Header{Op: site.OpRemove, Name: name}
-		if !site.IsFraming(name) && !slices.ContainsFunc(passed, func(d *directive) bool { return strings.EqualFold(d.arg(0), name) }) {
-			out = site.Apply(out, h)
+		h := proxymodel.Header{Op: proxymodel.OpRemove, Name: name}
+		if !proxymodel.IsFraming(name) && !slices.ContainsFunc(passed, func(d *directive) bool { return strings.EqualFold(d.arg(0), name) }) {
+			out = proxymodel.Apply(out, h)
 		}
 	}
 	return out
 }
 
 // responseHeaders returns the changes of all responses.
-func (l *leaf) responseHeaders() (out []site.Header) {
+func (l *leaf) responseHeaders() (out []proxymodel.Header) {
 	out = l.expires()
 	for _, d := range l.takeAll("add_header") {
 		if l.addsServiceCookie(d) { // see forwardAuth; without auth_request, the value is empty
 			continue
 		}
-		h := site.Header{Op: site.OpAddOnSuccess, Name: d.arg(0)}
+		h := proxymodel.Header{Op: proxymodel.OpAddOnSuccess, Name: d.arg(0)}
 		if d.arg(2) == "always" {
-			h.Op = site.OpAdd
+			h.Op = proxymodel.OpAdd
 		}
 		if h, ok := l.responseHeader(d, h, d.arg(1)); ok && h.Value != "" {
 			out = append(out, h)
@@ -155,23 +155,23 @@ func (l *leaf) responseHeaders() (out []site.Header) {
 	}
 	l.takeAll("more_set_headers", "more_clear_headers")
 	for _, d := range slices.Backward(l.scope.accumulated("more_set_headers", "more_clear_headers")) { // this module adds up all levels
-		out = site.Apply(out, l.moreHeaders(d)...)
+		out = proxymodel.Apply(out, l.moreHeaders(d)...)
 	}
 	return out
 }
 
-func (l *leaf) responseHeader(d *directive, h site.Header, value string) (_ site.Header, ok bool) {
-	if site.IsFraming(h.Name) {
+func (l *leaf) responseHeader(d *directive, h proxymodel.Header, value string) (_ proxymodel.Header, ok bool) {
+	if proxymodel.IsFraming(h.Name) {
 		d.st.Differs("a distributor manages connections")
 		return h, false
 	}
 	var err error
 	if h.Value, err = l.placeholders(l.expand(value, l.state), l.state, false); err == nil {
-		err = site.CheckHeader(h, false)
+		err = proxymodel.CheckHeader(h, false)
 	}
 	if err != nil && h.Matches("Location") {
 		l.editsLocation = true
-		d.st.Omit(err.Error() + "; " + site.KeepsLocation)
+		d.st.Omit(err.Error() + "; " + proxymodel.KeepsLocation)
 	} else if err != nil {
 		d.st.Omit(err.Error() + "; responses lack the field")
 	}
@@ -179,7 +179,7 @@ func (l *leaf) responseHeader(d *directive, h site.Header, value string) (_ site
 }
 
 // moreHeaders translates a directive of the headers-more module.
-func (l *leaf) moreHeaders(d *directive) (out []site.Header) {
+func (l *leaf) moreHeaders(d *directive) (out []proxymodel.Header) {
 	d.st.Done("")
 	for _, arg := range d.args {
 		if strings.HasPrefix(arg, "-") {
@@ -187,11 +187,11 @@ func (l *leaf) moreHeaders(d *directive) (out []site.Header) {
 			return nil
 		}
 		name, value, _ := strings.Cut(arg, ":")
-		h, ok := l.responseHeader(d, site.Header{Op: site.OpSet, Name: strings.TrimSpace(name)}, strings.TrimSpace(value))
+		h, ok := l.responseHeader(d, proxymodel.Header{Op: proxymodel.OpSet, Name: strings.TrimSpace(name)}, strings.TrimSpace(value))
 		if !ok || h.Value == "" || d.name == "more_clear_headers" {
-			h = site.Header{Op: site.OpRemove, Name: h.Name}
+			h = proxymodel.Header{Op: proxymodel.OpRemove, Name: h.Name}
 		}
-		if !site.IsFraming(h.Name) && (ok || !h.Matches("Location")) {
+		if !proxymodel.IsFraming(h.Name) && (ok || !h.Matches("Location")) {
 			out = append(out, h)
 		}
 	}
@@ -199,7 +199,7 @@ func (l *leaf) moreHeaders(d *directive) (out []site.Header) {
 }
 
 // expires translates the directive of that name, which replaces Cache-Control in successful responses.
-func (l *leaf) expires() []site.Header {
+func (l *leaf) expires() []proxymodel.Header {
 	d := l.take("expires")
 	if d == nil || d.arg(0) == "off" {
 		return nil
@@ -214,8 +214,8 @@ func (l *leaf) expires() []site.Header {
 		return nil
 	}
 	d.st.Approximate("Cache-Control is replaced in all responses of servers, and Expires is removed")
-	return []site.Header{
-		{Op: site.OpRemove, Name: "Expires"}, {Op: site.OpRemove, Name: "Cache-Control"},
-		{Op: site.OpAddOnSuccess, Name: "Cache-Control", Value: value},
+	return []proxymodel.Header{
+		{Op: proxymodel.OpRemove, Name: "Expires"}, {Op: proxymodel.OpRemove, Name: "Cache-Control"},
+		{Op: proxymodel.OpAddOnSuccess, Name: "Cache-Control", Value: value},
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // leaf builds the action for a request whose location and variables are known. Its reader records the directives that the action carries.
@@ -15,10 +15,10 @@ type leaf struct {
 	*translator
 	state
 	reader
-	causes []site.Cause
+	causes []proxymodel.Cause
 
-	forService    []site.Header // fields that the authentication service needs
-	editsLocation bool          // a new value of Location has no translation
+	forService    []proxymodel.Header // fields that the authentication service needs
+	editsLocation bool                // a new value of Location has no translation
 }
 
 func (t *translator) newLeaf(s state) *leaf {
@@ -29,7 +29,7 @@ func (t *translator) newLeaf(s state) *leaf {
 
 // fail closes the leaf.
 func (l *leaf) fail(d *directive, err error) {
-	l.causes = append(l.causes, site.Cause{By: d.st, Err: err})
+	l.causes = append(l.causes, proxymodel.Cause{By: d.st, Err: err})
 }
 
 // Prefixes of the directives that nginx ignores in some leaves.
@@ -41,14 +41,14 @@ var (
 )
 
 // finish returns the rules of the leaf, or closes it if a directive applies to it that it has not translated.
-func (l *leaf) finish(rules site.Rules, irrelevant ...string) site.Rules {
+func (l *leaf) finish(rules proxymodel.Rules, irrelevant ...string) proxymodel.Rules {
 	if !l.socket.ssl {
 		irrelevant = append(slices.Clip(irrelevant), "ssl_")
 	}
 	if causes := append(l.causes, l.untranslated(l.scope, irrelevant, l.reader, l.server.reader)...); len(causes) > 0 {
-		rules = site.CloseFor(causes).WithDraft(rules)
+		rules = proxymodel.CloseFor(causes).WithDraft(rules)
 	}
-	return rules.Map(func(a *site.Action) { a.From = cmp.Or(a.From, l.blockOf(l.state).section) })
+	return rules.Map(func(a *proxymodel.Action) { a.From = cmp.Or(a.From, l.blockOf(l.state).section) })
 }
 
 // values returns the arguments with that index of the directives in force, for bind.
@@ -60,16 +60,16 @@ func values(s *scope, name string, i int) (out string) {
 }
 
 // respond returns the rules for a response of nginx itself. by is nil for the response to a missing file.
-func (t *translator) respond(s state, by *directive, answer site.Answer) site.Rules {
-	return t.bind(values(s.scope, "add_header", 1), s, func(s state) site.Rules {
+func (t *translator) respond(s state, by *directive, answer proxymodel.Answer) proxymodel.Rules {
+	return t.bind(values(s.scope, "add_header", 1), s, func(s state) proxymodel.Rules {
 		l := t.newLeaf(s)
-		a := site.Action{Settings: site.Settings{Answer: new(answer), Response: l.responseHeaders()}, From: t.blockOf(s).section}
+		a := proxymodel.Action{Settings: proxymodel.Settings{Answer: new(answer), Response: l.responseHeaders()}, From: t.blockOf(s).section}
 		if by != nil {
 			a.By = by.st
 		}
 		if answer.Body != "" {
 			a.Answer.ContentType = cmp.Or(l.take("default_type").arg(0), "text/plain")
-			a.Response = slices.DeleteFunc(a.Response, func(h site.Header) bool {
+			a.Response = slices.DeleteFunc(a.Response, func(h proxymodel.Header) bool {
 				if h.Matches("Content-Type") && h.Value != "" {
 					a.Answer.ContentType = h.Value
 				}
@@ -80,23 +80,23 @@ func (t *translator) respond(s state, by *directive, answer site.Answer) site.Ru
 			if answer.Body == "" {
 				a.ErrorPages, _ = l.errorPages()
 			}
-			return site.Do(a)
+			return proxymodel.Do(a)
 		}
-		return l.finish(site.Do(a), slices.Concat(accessPhase, upstreamOnly, []string{"error_page"})...)
+		return l.finish(proxymodel.Do(a), slices.Concat(accessPhase, upstreamOnly, []string{"error_page"})...)
 	})
 }
 
 // redirect returns the rules for a redirect to a text with variables.
-func (t *translator) redirect(s state, by *directive, status int, to string) site.Rules {
-	return t.bind(to+" "+values(s.scope, "add_header", 1), s, func(s state) site.Rules {
+func (t *translator) redirect(s state, by *directive, status int, to string) proxymodel.Rules {
+	return t.bind(to+" "+values(s.scope, "add_header", 1), s, func(s state) proxymodel.Rules {
 		l := t.newLeaf(s)
 		location, err := t.placeholders(t.expand(to, s), s, true)
 		if err != nil {
 			l.fail(by, err)
 		}
-		a := site.Action{Settings: site.Settings{Redirect: &site.Redirect{Location: location, Status: status}}, By: by.st}
+		a := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: location, Status: status}}, By: by.st}
 		a.Response = l.responseHeaders()
-		return l.finish(site.RedirectOn(t.socket.port, a, s.groups), slices.Concat(accessPhase, upstreamOnly, []string{"error_page"})...)
+		return l.finish(proxymodel.RedirectOn(t.socket.port, a, s.groups), slices.Concat(accessPhase, upstreamOnly, []string{"error_page"})...)
 	})
 }
 
@@ -117,16 +117,16 @@ func handler(s *scope) *directive {
 }
 
 // content returns the rules for the phases after the rewrite: limits, access and the response.
-func (t *translator) content(s state) site.Rules {
+func (t *translator) content(s state) proxymodel.Rules {
 	if t.exhausted() {
-		return site.Close(t.statementOf(s), site.ErrTooComplex)
+		return proxymodel.Close(t.statementOf(s), proxymodel.ErrTooComplex)
 	}
 	pass := handler(s.scope)
 	texts := pass.arg(0) + " " + t.accessValues(s)
 	if pass != nil {
 		texts += " " + t.headerValues(s, pass) + values(s.scope, "add_header", 1)
 	}
-	return t.bind(texts, s, func(s state) site.Rules {
+	return t.bind(texts, s, func(s state) proxymodel.Rules {
 		l := t.newLeaf(s)
 		access := l.access()
 		l.used["try_files"] = true
@@ -140,7 +140,7 @@ func (t *translator) content(s state) site.Rules {
 }
 
 // files returns the rules for a request that nginx does not pass on over HTTP, or only if a file is missing.
-func (l *leaf) files(pass, tryFiles *directive) site.Rules {
+func (l *leaf) files(pass, tryFiles *directive) proxymodel.Rules {
 	root := l.scope.all("root", "alias")
 	if name := tryFiles.arg(len(tryFiles.arguments()) - 1); pass == nil && strings.HasPrefix(name, "@") {
 		for _, named := range locations(l.server.scope) {
@@ -160,14 +160,14 @@ func (l *leaf) files(pass, tryFiles *directive) site.Rules {
 		l.fail(by, errors.New("use drover top, or /metrics of the distributor"))
 	case by != nil:
 		l.used[by.name] = true
-		l.fail(by, site.ErrWebServer)
+		l.fail(by, proxymodel.ErrWebServer)
 	case root != nil:
-		l.fail(root[0], site.ErrWebServer)
+		l.fail(root[0], proxymodel.ErrWebServer)
 	case l.causes == nil:
 		l.site.AddCaveat("requests that nginx would serve from its built-in root directory, such as its welcome page, get 404")
 	}
 	if l.causes != nil && strings.HasPrefix(l.blockOf(l.state).arg(len(l.blockOf(l.state).args)-1), "/.well-known/acme-challenge") {
-		l.causes[0].Err = fmt.Errorf("%w, so certificates are no longer renewed; use acme: in the https listener", site.ErrWebServer)
+		l.causes[0].Err = fmt.Errorf("%w, so certificates are no longer renewed; use acme: in the https listener", proxymodel.ErrWebServer)
 	}
-	return l.respond(l.state, nil, site.Answer{Status: 404})
+	return l.respond(l.state, nil, proxymodel.Answer{Status: 404})
 }

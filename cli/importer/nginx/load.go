@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -89,7 +89,7 @@ func (l *loader) file(path string) ([]*directive, error) {
 		return nil, fmt.Errorf("%s: more than %d files are included", path, maxFiles)
 	}
 	l.read[realPath(path)] = true
-	f, err := plaintext.Open(path)
+	f, err := textfile.Open(path)
 	if err != nil {
 		return nil, err
 	}

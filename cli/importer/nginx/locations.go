@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/conf/prefixtree"
 )
 
@@ -57,26 +57,26 @@ func (l *location) expression() string {
 }
 
 // condition returns whether a path matches the location.
-func (l *location) condition(p site.Path) site.Cond {
+func (l *location) condition(p proxymodel.Path) proxymodel.Cond {
 	switch {
 	case l.isRegexp():
-		return site.MatchPCRE(l.expression(), l.st, func(v site.Value) site.Cond { return testPath(p, v) }).Of(l.st)
+		return proxymodel.MatchPCRE(l.expression(), l.st, func(v proxymodel.Value) proxymodel.Cond { return testPath(p, v) }).Of(l.st)
 	case l.isPrefix():
-		return testPath(p, site.Value{Match: site.Begins, Text: l.path}).Of(l.st)
+		return testPath(p, proxymodel.Value{Match: proxymodel.Begins, Text: l.path}).Of(l.st)
 	case l.kind == "=":
-		return testPath(p, site.Value{Text: l.path}).Of(l.st)
+		return testPath(p, proxymodel.Value{Text: l.path}).Of(l.st)
 	}
-	return site.Unknown(l.st, errors.New("unknown kind of location"))
+	return proxymodel.Unknown(l.st, errors.New("unknown kind of location"))
 }
 
 // choice is a location with the condition under which it is selected, unless an earlier choice is.
 type choice struct {
-	site.Cond
+	proxymodel.Cond
 	*location
 	addsSlash bool // the path lacks the final slash of the location, and is redirected
 }
 
-func restrict(list []choice, c site.Cond) (out []choice) {
+func restrict(list []choice, c proxymodel.Cond) (out []choice) {
 	for _, x := range list {
 		if x.Cond = c.And(x.Cond); !x.IsNever() {
 			out = append(out, x)
@@ -87,12 +87,12 @@ func restrict(list []choice, c site.Cond) (out []choice) {
 
 // choices returns the locations inside a block in the order of nginx: first those that end the search, then the prefixes, which
 // apply only if no expression of an outer block matches.
-func choices(parent *scope, p site.Path) (final, tentative []choice) {
+func choices(parent *scope, p proxymodel.Path) (final, tentative []choice) {
 	all := locations(parent)
 	final = exactChoices(all, p)
 	prefixes := slices.DeleteFunc(slices.Clone(all), func(l *location) bool { return !l.isPrefix() })
 	slices.SortStableFunc(prefixes, func(a, b *location) int { return len(b.path) - len(a.path) })
-	triesExpressions := site.Always
+	triesExpressions := proxymodel.Always
 	var byPath prefixtree.Tree[[]int] // the earlier prefixes that can match
 	for i, l := range prefixes {
 		matches := l.condition(p)
@@ -110,7 +110,7 @@ func choices(parent *scope, p site.Path) (final, tentative []choice) {
 				longest = longest.And(prefixes[j].condition(p).Not())
 			}
 		}
-		inner = append(inner, choice{Cond: site.Always, location: l})
+		inner = append(inner, choice{Cond: proxymodel.Always, location: l})
 		final = append(final, restrict(innerFinal, longest)...)
 		switch {
 		case l.kind == "^~" && parent.of == nil:
@@ -125,7 +125,7 @@ func choices(parent *scope, p site.Path) (final, tentative []choice) {
 }
 
 // exactChoices returns the exact locations, and the redirects to locations that end in a slash and pass requests on.
-func exactChoices(all []*location, p site.Path) (out []choice) {
+func exactChoices(all []*location, p proxymodel.Path) (out []choice) {
 	first := map[[2]string]*location{} // by kind and path
 	for _, l := range all {
 		key := [2]string{l.kind, l.path}
@@ -142,16 +142,16 @@ func exactChoices(all []*location, p site.Path) (out []choice) {
 			continue
 		}
 		l = cmp.Or(first[[2]string{"=", l.path}], l)
-		out = append(out, choice{testPath(p, site.Value{Text: bare}).Of(l.st), l, true})
+		out = append(out, choice{testPath(p, proxymodel.Value{Text: bare}).Of(l.st), l, true})
 	}
 	return out
 }
 
 // regexpChoices returns the locations with expressions. nginx searches only for further expressions inside them.
-func regexpChoices(all []*location, p site.Path) (out []choice) {
+func regexpChoices(all []*location, p proxymodel.Path) (out []choice) {
 	for _, l := range all {
 		if l.isRegexp() {
-			inner := append(regexpChoices(locations(l.scope), p), choice{Cond: site.Always, location: l})
+			inner := append(regexpChoices(locations(l.scope), p), choice{Cond: proxymodel.Always, location: l})
 			out = append(out, restrict(inner, l.condition(p))...)
 		}
 	}
@@ -162,24 +162,24 @@ func regexpChoices(all []*location, p site.Path) (out []choice) {
 const maxHops = 5
 
 // locate returns the rules that select the location for the current path, and continue there.
-func (t *translator) locate(s state) site.Rules {
+func (t *translator) locate(s state) proxymodel.Rules {
 	if s.hops++; s.hops > maxHops || t.exhausted() {
-		return site.Close(t.statementOf(s), errors.New("rewrites send the request through too many locations"))
+		return proxymodel.Close(t.statementOf(s), errors.New("rewrites send the request through too many locations"))
 	}
 	s.relocate, s.scope = false, t.server.scope
 	final, tentative := choices(s.scope, s.path)
-	var from func(list []choice) site.Rules
-	from = func(list []choice) site.Rules {
+	var from func(list []choice) proxymodel.Rules
+	from = func(list []choice) proxymodel.Rules {
 		if len(list) == 0 {
 			return t.content(s)
 		}
-		return site.Branch(list[0].Cond, func() site.Rules { return t.enter(list[0], s) }, func() site.Rules { return from(list[1:]) })
+		return proxymodel.Branch(list[0].Cond, func() proxymodel.Rules { return t.enter(list[0], s) }, func() proxymodel.Rules { return from(list[1:]) })
 	}
 	return from(append(final, tentative...))
 }
 
 // statementOf returns the current location, or the server.
-func (t *translator) statementOf(s state) *site.Statement { return t.blockOf(s).st }
+func (t *translator) statementOf(s state) *proxymodel.Statement { return t.blockOf(s).st }
 
 func (t *translator) blockOf(s state) *directive {
 	if s.scope.of != nil {
@@ -190,7 +190,7 @@ func (t *translator) blockOf(s state) *directive {
 
 // find returns the location for a fixed path, or nil.
 func (t *translator) find(path string) *location {
-	final, tentative := choices(t.server.scope, site.Path{To: path})
+	final, tentative := choices(t.server.scope, proxymodel.Path{To: path})
 	for _, c := range append(final, tentative...) {
 		if c.IsAlways() && !c.addsSlash {
 			t.targets[c.directive] = true
@@ -203,7 +203,7 @@ func (t *translator) find(path string) *location {
 }
 
 // enter returns the rules for the requests that have selected a location.
-func (t *translator) enter(c choice, s state) site.Rules {
+func (t *translator) enter(c choice, s state) proxymodel.Rules {
 	c.st.Done("")
 	s.scope = c.scope
 	if c.isRegexp() {
@@ -214,14 +214,14 @@ func (t *translator) enter(c choice, s state) site.Rules {
 	if d := s.scope.last("internal"); d != nil && !s.internal {
 		d.st.Done("")
 		t.internal[c.location] = true
-		return t.respond(s, d, site.Answer{Status: 404})
+		return t.respond(s, d, proxymodel.Answer{Status: 404})
 	}
 	t.targets[c.directive] = true
 	if c.addsSlash {
 		return t.redirect(s, c.directive, 301, c.path+"$is_args$args")
 	}
-	rest := func() site.Rules {
-		return t.run(c.block, s, func(s state) site.Rules {
+	rest := func() proxymodel.Rules {
+		return t.run(c.block, s, func(s state) proxymodel.Rules {
 			if s.relocate {
 				return t.locate(s)
 			}
@@ -233,15 +233,15 @@ func (t *translator) enter(c choice, s state) site.Rules {
 		return rest()
 	}
 	d.st.Done("")
-	var methods []site.Value
+	var methods []proxymodel.Value
 	for _, m := range d.args {
-		if methods = append(methods, site.Value{Text: strings.ToUpper(m)}); strings.EqualFold(m, "GET") {
-			methods = append(methods, site.Value{Text: "HEAD"})
+		if methods = append(methods, proxymodel.Value{Text: strings.ToUpper(m)}); strings.EqualFold(m, "GET") {
+			methods = append(methods, proxymodel.Value{Text: "HEAD"})
 		}
 	}
 	limited := s // nginx skips the rewrite directives of the location for other methods
 	limited.scope = &scope{outer: s.scope, block: d.block, of: c.directive, conditional: true}
-	return site.Branch(site.Test(site.KeyMethod, "", methods...).Not(), func() site.Rules { return t.content(limited) }, rest)
+	return proxymodel.Branch(proxymodel.Test(proxymodel.KeyMethod, "", methods...).Not(), func() proxymodel.Rules { return t.content(limited) }, rest)
 }
 
 const noAccelRedirect = "a distributor does not follow X-Accel-Redirect, so clients get the server's own, usually empty, response"

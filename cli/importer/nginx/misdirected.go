@@ -3,7 +3,7 @@ package nginx
 import (
 	"slices"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // maxListedNames limits the names of a port that the routes of each server with client certificates list.
@@ -11,7 +11,7 @@ const maxListedNames = 100
 
 // refuseMisdirected returns the rules of a server with client certificates. nginx responds with 421 if the handshake has selected one of
 // several servers by name, and the request is for another name.
-func (t *translator) refuseMisdirected(s *server, rules site.Rules) site.Rules {
+func (t *translator) refuseMisdirected(s *server, rules proxymodel.Rules) proxymodel.Rules {
 	if !s.verifies || len(t.socket.servers) == 1 {
 		return rules
 	}
@@ -20,16 +20,16 @@ func (t *translator) refuseMisdirected(s *server, rules site.Rules) site.Rules {
 	if t.socket.namesDiffer != "" {
 		by.st.Approximate(t.socket.namesDiffer)
 	}
-	refusal := site.Do(site.Action{Settings: site.Settings{Answer: &site.Answer{Status: 421}}, By: by.st, From: s.section})
+	refusal := proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: by.st, From: s.section})
 	names, _ := s.serverNames()
-	exact := slices.DeleteFunc(slices.Clone(names), func(v site.Value) bool { return v.Match != site.Exact })
-	wildcards := slices.DeleteFunc(names, func(v site.Value) bool { return v.Match == site.Exact })
+	exact := slices.DeleteFunc(slices.Clone(names), func(v proxymodel.Value) bool { return v.Match != proxymodel.Exact })
+	wildcards := slices.DeleteFunc(names, func(v proxymodel.Value) bool { return v.Match == proxymodel.Exact })
 	if len(wildcards) > 0 {
 		by.st.Approximate("a request does not get 421 for another host than in its TLS handshake if a wildcard of the server has that name")
 	}
-	refuse := func(host site.Cond, allowed ...site.Value) {
-		other := site.Test(site.KeyServerName, "", allowed...).Not()
-		rules = site.If(host.And(selected).And(other).Of(by.st), refusal, rules)
+	refuse := func(host proxymodel.Cond, allowed ...proxymodel.Value) {
+		other := proxymodel.Test(proxymodel.KeyServerName, "", allowed...).Not()
+		rules = proxymodel.If(host.And(selected).And(other).Of(by.st), refusal, rules)
 	}
 	refuse(testHost(exact...).Not(), wildcards...)
 	for _, name := range slices.Backward(exact) {
@@ -39,23 +39,23 @@ func (t *translator) refuseMisdirected(s *server, rules site.Rules) site.Rules {
 }
 
 // selectedByName returns the condition that the name in the TLS handshake is that of a server. It sets namesDiffer if that is inexact.
-func (x *socket) selectedByName() site.Cond {
+func (x *socket) selectedByName() proxymodel.Cond {
 	if x.selected != nil {
 		return *x.selected
 	}
-	var all []site.Value
+	var all []proxymodel.Value
 	complete := true
 	for _, s := range x.servers {
 		names, _ := s.serverNames()
 		all = append(all, names...)
 		complete = complete && !slices.ContainsFunc(s.names, func(name string) bool {
 			match := hostValues(name)[0].Match
-			return match == site.Regexp || match == site.Begins
+			return match == proxymodel.Regexp || match == proxymodel.Begins
 		})
 	}
-	x.selected = new(site.Test(site.KeyServerName, "", all...))
+	x.selected = new(proxymodel.Test(proxymodel.KeyServerName, "", all...))
 	if !complete || len(all) > maxListedNames {
-		x.selected = new(site.Test(site.KeySpelledName, "", site.Value{Match: site.Present}))
+		x.selected = new(proxymodel.Test(proxymodel.KeySpelledName, "", proxymodel.Value{Match: proxymodel.Present}))
 		x.namesDiffer = "a request gets 421 unless its host is the name in its TLS handshake, and a whole name or wildcard of the server"
 	}
 	return *x.selected

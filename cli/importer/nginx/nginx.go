@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // Read translates the file or directory at path.
-func Read(path string) (*site.Site, error) {
+func Read(path string) (*proxymodel.Site, error) {
 	l, list, err := open(path)
 	if err != nil {
 		return nil, err
 	}
-	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", Decodes: true, Refusals: refusals}}
+	t := &translator{loader: l, site: &proxymodel.Site{Source: path, Spellings: "^[^?]*;", Decodes: true, Refusals: refusals}}
 	t.assigned, t.internal, t.targets = map[string]bool{}, map[*location]bool{}, map[*directive]bool{}
 	t.register(list, nil)
 	http, stream := contexts(list)
@@ -32,16 +32,16 @@ func Read(path string) (*site.Site, error) {
 }
 
 // refusals has TRACE and paths that leave the root. A regular expression cannot count segments, so it matches every .. segment.
-var refusals = []site.Refusal{
-	{Atom: site.Atom{Key: site.KeyHeader, Name: site.Target, Values: []site.Value{{Match: site.Regexp, Text: `^[^?]*/\.\.(?:[/?]|$)`}}},
+var refusals = []proxymodel.Refusal{
+	{Atom: proxymodel.Atom{Key: proxymodel.KeyHeader, Name: proxymodel.Target, Values: []proxymodel.Value{{Match: proxymodel.Regexp, Text: `^[^?]*/\.\.(?:[/?]|$)`}}},
 		Status: 400},
-	{Atom: site.Atom{Key: site.KeyMethod, Values: []site.Value{{Text: "TRACE"}}}, Status: 405},
+	{Atom: proxymodel.Atom{Key: proxymodel.KeyMethod, Values: []proxymodel.Value{{Text: "TRACE"}}}, Status: 405},
 }
 
 // translator turns directives into a site.
 type translator struct {
 	*loader
-	site     *site.Site
+	site     *proxymodel.Site
 	assigned map[string]bool     // variables that some set or auth_request_set directive defines
 	internal map[*location]bool  // those that only nginx itself can select
 	targets  map[*directive]bool // locations to which a directive sends requests
@@ -67,7 +67,7 @@ func (t *translator) exhausted() bool {
 }
 
 // register gives each directive a statement, in one section per block that produces output.
-func (t *translator) register(list []*directive, section *site.Section) {
+func (t *translator) register(list []*directive, section *proxymodel.Section) {
 	for _, d := range list {
 		switch {
 		case d.braces && (d.name == "server" || d.name == "location" || d.name == "upstream"):
@@ -140,7 +140,7 @@ func (t *translator) translate(top *scope, stream bool) {
 	}
 	for _, x := range sockets {
 		t.socket = x
-		l := &site.Listener{Addresses: []string{x.address}, Port: x.port, Protocol: site.HTTP, By: x.by}
+		l := &proxymodel.Listener{Addresses: []string{x.address}, Port: x.port, Protocol: proxymodel.HTTP, By: x.by}
 		for _, s := range x.servers {
 			l.From = append(l.From, s.section)
 		}

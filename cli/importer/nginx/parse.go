@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // directive is a directive of the source with its block.
@@ -16,8 +16,8 @@ type directive struct {
 	block  []*directive // nil without braces
 	braces bool
 
-	st      *site.Statement
-	section *site.Section // its own, or the enclosing block's
+	st      *proxymodel.Statement
+	section *proxymodel.Section // its own, or the enclosing block's
 }
 
 // arguments returns the arguments of a directive that may be nil.
@@ -29,7 +29,7 @@ func (d *directive) arguments() []string {
 }
 
 // statement returns nil if the directive is missing.
-func (d *directive) statement() *site.Statement {
+func (d *directive) statement() *proxymodel.Statement {
 	if d == nil {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // target is the argument of proxy_pass or grpc_pass.
@@ -32,13 +32,13 @@ func (l *leaf) target(d *directive) (target, error) {
 		scheme, rest = "grpc", text
 	}
 	to.scheme, to.host = strings.ToLower(scheme), rest
-	if path, ok := strings.CutPrefix(rest, site.SocketPrefix); ok { // the first colon ends the path of the socket
+	if path, ok := strings.CutPrefix(rest, proxymodel.SocketPrefix); ok { // the first colon ends the path of the socket
 		path, to.uri, _ = strings.Cut(path, ":")
-		to.host = site.SocketPrefix + path
+		to.host = proxymodel.SocketPrefix + path
 	} else if i := strings.IndexAny(rest, "/?$"); i >= 0 {
 		to.host, to.uri = rest[:i], rest[i:]
 	}
-	switch pathVariable := strings.HasPrefix(to.uri, "${request_") || strings.HasPrefix(to.uri, "${uri}") || site.HasGroups(to.uri); {
+	switch pathVariable := strings.HasPrefix(to.uri, "${request_") || strings.HasPrefix(to.uri, "${uri}") || proxymodel.HasGroups(to.uri); {
 	case to.host == "" || variable.MatchString(to.scheme+to.host) || strings.HasPrefix(to.uri, "$") && !pathVariable:
 		return to, errVariableServer
 	case defaultPorts[to.scheme] == "":
@@ -49,18 +49,18 @@ func (l *leaf) target(d *directive) (target, error) {
 
 // hostField returns the Host field that nginx sends unless proxy_set_header changes it.
 func (to target) hostField() string {
-	if strings.HasPrefix(to.host, site.SocketPrefix) {
+	if strings.HasPrefix(to.host, proxymodel.SocketPrefix) {
 		return "localhost"
 	}
 	return strings.TrimSuffix(to.host, ":"+defaultPorts[to.scheme])
 }
 
 // pass translates proxy_pass and grpc_pass.
-func (l *leaf) pass(d *directive) site.Rules {
+func (l *leaf) pass(d *directive) proxymodel.Rules {
 	l.used[d.name] = true
 	d.st.Done("")
 	to, err := l.target(d)
-	var path site.Path
+	var path proxymodel.Path
 	if err == nil {
 		path, err = l.upstreamPath(to)
 	}
@@ -68,13 +68,13 @@ func (l *leaf) pass(d *directive) site.Rules {
 		l.fail(d, err)
 		to.host, to.scheme = "192.0.2.1", "http" // the other directives are still read, so that they do not count as unknown
 	}
-	a := site.Action{By: d.st, Settings: site.Settings{Pool: l.pool(to), Request: l.requestHeaders(to), Rewrite: path}}
+	a := proxymodel.Action{By: d.st, Settings: proxymodel.Settings{Pool: l.pool(to), Request: l.requestHeaders(to), Rewrite: path}}
 	if strip, add, ok := path.Prefixes(); ok && !l.path.Changed() && to.uri != "" && !strings.Contains(d.arg(0), "$") {
-		a.Rewrite, a.StripPrefix, a.AddPrefix = site.Path{}, strip, add
+		a.Rewrite, a.StripPrefix, a.AddPrefix = proxymodel.Path{}, strip, add
 	}
-	a.Response = site.Apply(l.hiddenHeaders(to.prefix), l.responseHeaders()...)
+	a.Response = proxymodel.Apply(l.hiddenHeaders(to.prefix), l.responseHeaders()...)
 	if l.editsLocation {
-		a.Response = site.KeepLocationField(a.Response)
+		a.Response = proxymodel.KeepLocationField(a.Response)
 	}
 	a.MaxBodySize = l.maxBodySize(to)
 	a.Compression, a.Mirror = l.compression(), l.mirror(&a)
@@ -85,20 +85,20 @@ func (l *leaf) pass(d *directive) site.Rules {
 	}
 	if body := l.take("proxy_pass_request_body"); body.arg(0) == "off" && to.prefix == "proxy_" {
 		body.st.Approximate("a request with a body gets 413, as a distributor cannot remove it; the limit is one byte")
-		a.MaxBodySize = site.SmallestBodySize
+		a.MaxBodySize = proxymodel.SmallestBodySize
 	}
 	if to.prefix == "proxy_" {
 		l.locationRules(&a, to)
 		l.cookieRules(&a)
 	}
-	return site.Do(a)
+	return proxymodel.Do(a)
 }
 
 // maxBodySize translates client_max_body_size.
 func (l *leaf) maxBodySize(to target) string {
 	d := l.take("client_max_body_size")
 	text := strings.ToLower(cmp.Or(d.arg(0), "1m"))
-	if size, ok := site.ParseSize(text); l.buffersRequests(to) && (!ok || size == 0 || size > 16<<20) { // not ok: gigabytes
+	if size, ok := proxymodel.ParseSize(text); l.buffersRequests(to) && (!ok || size == 0 || size > 16<<20) { // not ok: gigabytes
 		d.st.Differs("a body above 16 MiB is streamed, so the servers must accept chunks if the client sends no Content-Length")
 	}
 	return text
@@ -109,7 +109,7 @@ func (l *leaf) buffersRequests(to target) bool {
 }
 
 // upstreamPath returns the path that the server gets.
-func (l *leaf) upstreamPath(to target) (site.Path, error) {
+func (l *leaf) upstreamPath(to target) (proxymodel.Path, error) {
 	switch {
 	case to.uri == "":
 		return l.path, nil
@@ -121,7 +121,7 @@ func (l *leaf) upstreamPath(to target) (site.Path, error) {
 		return l.path, errors.New("proxy_pass must be in a location")
 	}
 	kind, prefix := l.scope.of.location()
-	next := site.Path{To: to.uri}
+	next := proxymodel.Path{To: to.uri}
 	switch {
 	case strings.Contains(to.uri, "?") && kind == "=":
 		next.To, next.Query, _ = strings.Cut(to.uri, "?")
@@ -130,23 +130,23 @@ func (l *leaf) upstreamPath(to target) (site.Path, error) {
 	case prefix == to.uri:
 		return l.path, nil
 	case kind != "=":
-		next = site.Path{Regexp: "^" + regexp.QuoteMeta(prefix) + "(.*)$", To: to.uri + site.Group(1)}
+		next = proxymodel.Path{Regexp: "^" + regexp.QuoteMeta(prefix) + "(.*)$", To: to.uri + proxymodel.Group(1)}
 	}
 	return l.path.Rewrite(next)
 }
 
 // variablePath returns the path for the expanded URI of a proxy_pass with variables.
-func (l *leaf) variablePath(to target) (site.Path, error) {
+func (l *leaf) variablePath(to target) (proxymodel.Path, error) {
 	uri := to.uri
 	if uri == "${uri}${is_args}${args}" {
 		return l.path, nil
 	}
 	uri, keepsQuery := strings.CutSuffix(withQuery(strings.Replace(uri, "${request_uri}", requestPath+"${query}", 1), l.state), "${query}")
 	if uri == requestPath && keepsQuery {
-		return site.Path{}, nil
+		return proxymodel.Path{}, nil
 	}
-	if site.HasGroups(uri) && (l.groups == "" || l.triesExpressions(to.arg(0), 0)) || keepsQuery && strings.Contains(uri, "?") {
-		return site.Path{}, errPathVariable
+	if proxymodel.HasGroups(uri) && (l.groups == "" || l.triesExpressions(to.arg(0), 0)) || keepsQuery && strings.Contains(uri, "?") {
+		return proxymodel.Path{}, errPathVariable
 	}
 	if !keepsQuery {
 		uri += "?"
@@ -155,11 +155,11 @@ func (l *leaf) variablePath(to target) (site.Path, error) {
 	if err != nil {
 		return next, err
 	}
-	return site.Path{}.Rewrite(next)
+	return proxymodel.Path{}.Rewrite(next)
 }
 
 // locationRules translates proxy_redirect.
-func (l *leaf) locationRules(a *site.Action, to target) {
+func (l *leaf) locationRules(a *proxymodel.Action, to target) {
 	list := l.takeAll("proxy_redirect")
 	if list == nil {
 		a.RewriteLocation = l.defaultLocationRule(a, to)
@@ -180,31 +180,31 @@ func (l *leaf) locationRules(a *site.Action, to target) {
 		case strings.HasPrefix(from, "~") || variable.MatchString(from+replacement):
 			l.fail(d, errors.New("rewrite_location replaces fixed prefixes only"))
 		default:
-			a.RewriteLocation = append(a.RewriteLocation, site.Replacement{From: from, To: replacement})
+			a.RewriteLocation = append(a.RewriteLocation, proxymodel.Replacement{From: from, To: replacement})
 		}
 	}
 }
 
 // defaultLocationRule returns the rule that replaces the URL of proxy_pass by the path of the location. It returns none if the server
 // gets the client's host and path, as the distributor then handles its own address by default.
-func (l *leaf) defaultLocationRule(a *site.Action, to target) []site.Replacement {
-	ownHost := slices.Contains(a.Request, site.Header{Op: site.OpSet, Name: "Host", Value: to.hostField()})
-	if strings.Contains(to.arg(0), "$") || strings.HasPrefix(to.host, site.SocketPrefix) || to.uri == "" && !ownHost {
+func (l *leaf) defaultLocationRule(a *proxymodel.Action, to target) []proxymodel.Replacement {
+	ownHost := slices.Contains(a.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: "Host", Value: to.hostField()})
+	if strings.Contains(to.arg(0), "$") || strings.HasPrefix(to.host, proxymodel.SocketPrefix) || to.uri == "" && !ownHost {
 		return nil
 	}
 	path := "/"
 	if to.uri != "" && l.scope.of != nil {
 		_, path = l.scope.of.location()
 	}
-	return []site.Replacement{{From: to.scheme + "://" + to.host + cmp.Or(to.uri, "/"), To: path}}
+	return []proxymodel.Replacement{{From: to.scheme + "://" + to.host + cmp.Or(to.uri, "/"), To: path}}
 }
 
 // cookieRules translates proxy_cookie_path.
-func (l *leaf) cookieRules(a *site.Action) {
+func (l *leaf) cookieRules(a *proxymodel.Action) {
 	for _, d := range l.takeAll("proxy_cookie_path") {
 		from, to := l.expand(d.arg(0), l.state), l.expand(d.arg(1), l.state)
-		if path, attributes, _ := strings.Cut(to, ";"); site.IsCookieAttributes(";" + attributes) {
-			d.st.Approximate(site.CookieAttributes)
+		if path, attributes, _ := strings.Cut(to, ";"); proxymodel.IsCookieAttributes(";" + attributes) {
+			d.st.Approximate(proxymodel.CookieAttributes)
 			to = path
 		}
 		switch {
@@ -212,31 +212,31 @@ func (l *leaf) cookieRules(a *site.Action) {
 		case !strings.HasPrefix(from, "/") || variable.MatchString(from+to) || strings.Contains(to, ";"):
 			l.fail(d, errors.New("rewrite_cookie_path replaces fixed prefixes of the path only"))
 		default:
-			a.RewriteCookiePath = append(a.RewriteCookiePath, site.Replacement{From: from, To: to})
+			a.RewriteCookiePath = append(a.RewriteCookiePath, proxymodel.Replacement{From: from, To: to})
 		}
 	}
 }
 
 // compression translates gzip.
-func (l *leaf) compression() *site.Compression {
+func (l *leaf) compression() *proxymodel.Compression {
 	on, types, size := l.take("gzip").arg(0) == "on", l.take("gzip_types"), l.take("gzip_min_length")
 	if !on {
 		return nil
 	}
-	minSize, ok := site.ParseSize(size.arg(0))
+	minSize, ok := proxymodel.ParseSize(size.arg(0))
 	if !ok {
 		minSize = 20
 	}
 	if slices.Contains(types.arguments(), "*") {
-		return site.Gzip([]string{"*/*"}, minSize, nil)
+		return proxymodel.Gzip([]string{"*/*"}, minSize, nil)
 	}
-	return site.Gzip(append([]string{"text/html"}, types.arguments()...), minSize, types.statement())
+	return proxymodel.Gzip(append([]string{"text/html"}, types.arguments()...), minSize, types.statement())
 }
 
 // withPort returns the address of a real server with the default port.
 func withPort(address, port string) (string, error) {
-	if strings.HasPrefix(address, site.SocketPrefix) {
-		if !strings.HasPrefix(address, site.SocketPrefix+"/") {
+	if strings.HasPrefix(address, proxymodel.SocketPrefix) {
+		if !strings.HasPrefix(address, proxymodel.SocketPrefix+"/") {
 			return "", errors.New("write the absolute path of the Unix socket")
 		}
 		return address, nil

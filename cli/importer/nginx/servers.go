@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/conf/prefixtree"
 )
 
@@ -20,17 +20,17 @@ type socket struct {
 	ssl, proxy    bool
 	servers       []*server
 	defaultServer *server // for names that no server has
-	by            *site.Statement
-	causes        []site.Cause // why it gets no listener
+	by            *proxymodel.Statement
+	causes        []proxymodel.Cause // why it gets no listener
 
-	forwarded bool         // the listener has forwarded_from
-	proxies   site.Proxies // zero unless it also has client_header
+	forwarded bool               // the listener has forwarded_from
+	proxies   proxymodel.Proxies // zero unless it also has client_header
 
-	selected    *site.Cond // the result of selectedByName
-	namesDiffer string     // how that differs from nginx; "" if it is exact
+	selected    *proxymodel.Cond // the result of selectedByName
+	namesDiffer string           // how that differs from nginx; "" if it is exact
 
-	ambiguities []site.Ambiguity
-	firstFields []site.FirstField
+	ambiguities []proxymodel.Ambiguity
+	firstFields []proxymodel.FirstField
 }
 
 // server is a server block on one socket.
@@ -39,10 +39,10 @@ type server struct {
 	scope *scope
 	names []string
 	reader
-	causes []site.Cause // why it is closed
+	causes []proxymodel.Cause // why it is closed
 
-	client          func(site.Cond) site.Cond // turns a condition on a route's client into one on $remote_addr
-	verifies        bool                      // it requests client certificates
+	client          func(proxymodel.Cond) proxymodel.Cond // turns a condition on a route's client into one on $remote_addr
+	verifies        bool                                  // it requests client certificates
 	needCertificate *directive
 }
 
@@ -86,7 +86,7 @@ func (x *socket) add(s *server, listen *directive) {
 		case "spdy", "reuseport", "deferred", "backlog", "fastopen", "so_keepalive", "rcvbuf", "sndbuf", "bind":
 			listen.st.Differs(name + " is not carried over")
 		default:
-			x.causes = append(x.causes, site.Cause{By: listen.st, Err: fmt.Errorf("unknown option %s", name)})
+			x.causes = append(x.causes, proxymodel.Cause{By: listen.st, Err: fmt.Errorf("unknown option %s", name)})
 		}
 	}
 }
@@ -98,9 +98,9 @@ func (t *translator) listenAddresses(d *directive) (addresses []string, port int
 	case slices.Contains(d.args, "quic") || slices.Contains(d.args, "http3"):
 		d.st.Omit(omitted["http3"])
 		return nil, 0, false
-	case slices.Contains(d.args, "udp") || strings.HasPrefix(s, site.SocketPrefix):
-		cause := site.Cause{By: d.st, Err: errors.New("a distributor listens only on TCP ports; directors balance UDP")}
-		t.site.Closures = append(t.site.Closures, site.Closure{Subject: d.summary(), Effect: "now has no listener", Causes: []site.Cause{cause}})
+	case slices.Contains(d.args, "udp") || strings.HasPrefix(s, proxymodel.SocketPrefix):
+		cause := proxymodel.Cause{By: d.st, Err: errors.New("a distributor listens only on TCP ports; directors balance UDP")}
+		t.site.Closures = append(t.site.Closures, proxymodel.Closure{Subject: d.summary(), Effect: "now has no listener", Causes: []proxymodel.Cause{cause}})
 		return nil, 0, false
 	}
 	host, portText := s, "80"
@@ -111,24 +111,24 @@ func (t *translator) listenAddresses(d *directive) (addresses []string, port int
 	}
 	port, err := strconv.Atoi(portText)
 	if err != nil || port < 1 || port > 65535 {
-		t.site.CloseListener(&site.Listener{}, site.Cause{By: d.st, Err: fmt.Errorf("%q is not a port from 1 to 65535", portText)})
+		t.site.CloseListener(&proxymodel.Listener{}, proxymodel.Cause{By: d.st, Err: fmt.Errorf("%q is not a port from 1 to 65535", portText)})
 		return nil, 0, false
 	}
 	a, err := netip.ParseAddr(cmp.Or(map[string]string{"*": "0.0.0.0", "localhost": "127.0.0.1"}[host], strings.Trim(host, "[]")))
 	if err != nil {
 		err = fmt.Errorf("%q is not an IP address; replace the name by its address", host)
-		t.site.CloseListener(&site.Listener{Addresses: []string{host}, Port: port}, site.Cause{By: d.st, Err: err})
+		t.site.CloseListener(&proxymodel.Listener{Addresses: []string{host}, Port: port}, proxymodel.Cause{By: d.st, Err: err})
 		return nil, 0, false
 	}
 	if a == netip.IPv6Unspecified() && slices.Contains(d.args, "ipv6only=off") {
 		addresses = []string{"0.0.0.0"}
-		t.site.AddCaveat(site.MappedAddresses)
+		t.site.AddCaveat(proxymodel.MappedAddresses)
 	}
 	return append(addresses, a.String()), port, true
 }
 
 // httpListener completes a listener of http. It returns the reasons to have none.
-func (t *translator) httpListener(l *site.Listener) []site.Cause {
+func (t *translator) httpListener(l *proxymodel.Listener) []proxymodel.Cause {
 	x := t.socket
 	for _, s := range x.servers {
 		s.used["server_name"] = true
@@ -150,8 +150,8 @@ func (t *translator) httpListener(l *site.Listener) []site.Cause {
 	if slices.ContainsFunc(x.servers, func(s *server) bool { return s.scope.last("keepalive_time") != age }) {
 		age.statement().Differs(differing["keepalive_time"])
 	}
-	memo := map[*server]site.Rules{}
-	rules := func(s *server) site.Rules {
+	memo := map[*server]proxymodel.Rules{}
+	rules := func(s *server) proxymodel.Rules {
 		if memo[s] == nil {
 			memo[s] = t.serve(s)
 		}
@@ -159,7 +159,7 @@ func (t *translator) httpListener(l *site.Listener) []site.Cause {
 	}
 	l.Rules = rules(x.defaultServer)
 	for _, n := range slices.Backward(x.hostNames()) {
-		l.Rules = site.If(n.condition(), rules(n.server), l.Rules)
+		l.Rules = proxymodel.If(n.condition(), rules(n.server), l.Rules)
 	}
 	if x.ssl {
 		l.Rules = t.rejectHandshakes(l.Rules)
@@ -168,10 +168,10 @@ func (t *translator) httpListener(l *site.Listener) []site.Cause {
 }
 
 // serve returns the rules for the requests to a server.
-func (t *translator) serve(s *server) site.Rules {
+func (t *translator) serve(s *server) proxymodel.Rules {
 	t.server, t.budget = s, maxSteps
 	if s.causes != nil {
-		return site.CloseFor(s.causes)
+		return proxymodel.CloseFor(s.causes)
 	}
 	for name := range rewriteModule {
 		s.used[name] = !t.top.has(name)
@@ -180,65 +180,65 @@ func (t *translator) serve(s *server) site.Rules {
 	st := state{scope: s.scope}
 	rules := t.run(s.block, st, t.locate)
 	if d := s.needCertificate; d != nil {
-		verified := site.Test(site.KeyCertificate, "", site.Value{Match: site.Present})
-		rules = site.If(verified.Not(), t.respond(st, d, site.Answer{Status: 400}), rules)
+		verified := proxymodel.Test(proxymodel.KeyCertificate, "", proxymodel.Value{Match: proxymodel.Present})
+		rules = proxymodel.If(verified.Not(), t.respond(st, d, proxymodel.Answer{Status: 400}), rules)
 	}
 	return t.refuseMisdirected(s, rules)
 }
 
 // hostName is a name of a server, or several that can be tested together.
 type hostName struct {
-	values []site.Value // nil for requests without a Host field
+	values []proxymodel.Value // nil for requests without a Host field
 	server *server
 }
 
-func (n hostName) condition() site.Cond {
+func (n hostName) condition() proxymodel.Cond {
 	switch {
 	case n.values == nil:
-		return site.Test(site.KeyHeader, "Host", site.Value{Match: site.Present}).Not()
-	case n.values[0].Match == site.Regexp:
-		return site.MatchPCRE(n.values[0].Text, n.server.st, func(v site.Value) site.Cond { return testHost(v) })
+		return proxymodel.Test(proxymodel.KeyHeader, "Host", proxymodel.Value{Match: proxymodel.Present}).Not()
+	case n.values[0].Match == proxymodel.Regexp:
+		return proxymodel.MatchPCRE(n.values[0].Text, n.server.st, func(v proxymodel.Value) proxymodel.Cond { return testHost(v) })
 	}
 	return testHost(n.values...)
 }
 
 // testHost returns the condition that $host matches one of the values.
-func testHost(values ...site.Value) site.Cond {
-	var names, expressions []site.Value
+func testHost(values ...proxymodel.Value) proxymodel.Cond {
+	var names, expressions []proxymodel.Value
 	for _, v := range values {
-		if (v.Match == site.Exact || v.Match == site.Below) && site.IsHostName(v.Text) {
+		if (v.Match == proxymodel.Exact || v.Match == proxymodel.Below) && proxymodel.IsHostName(v.Text) {
 			names = append(names, v)
-		} else if v.Match == site.Exact && strings.HasPrefix(v.Text, "[") {
-			names = append(names, site.Value{Text: strings.Trim(v.Text, "[]")})
+		} else if v.Match == proxymodel.Exact && strings.HasPrefix(v.Text, "[") {
+			names = append(names, proxymodel.Value{Text: strings.Trim(v.Text, "[]")})
 		} else {
-			expressions = append(expressions, site.HostField(v))
+			expressions = append(expressions, proxymodel.HostField(v))
 		}
 	}
-	return site.Test(site.KeyHost, "", names...).Or(site.Test(site.KeyHeader, "Host", expressions...))
+	return proxymodel.Test(proxymodel.KeyHost, "", names...).Or(proxymodel.Test(proxymodel.KeyHeader, "Host", expressions...))
 }
 
 // hostValues returns what a server name or a key of a map with hostnames matches.
-func hostValues(name string) []site.Value {
+func hostValues(name string) []proxymodel.Value {
 	if e, ok := strings.CutPrefix(name, "~"); ok {
-		return []site.Value{{Match: site.Regexp, Text: e}}
+		return []proxymodel.Value{{Match: proxymodel.Regexp, Text: e}}
 	}
 	name = strings.ToLower(name)
 	if rest, ok := strings.CutSuffix(name, ".*"); ok {
-		return []site.Value{{Match: site.Begins, Text: rest + "."}}
+		return []proxymodel.Value{{Match: proxymodel.Begins, Text: rest + "."}}
 	}
 	if rest, ok := strings.CutPrefix(name, "*."); ok {
-		return []site.Value{{Match: site.Below, Text: rest}}
+		return []proxymodel.Value{{Match: proxymodel.Below, Text: rest}}
 	}
 	if rest, ok := strings.CutPrefix(name, "."); ok {
-		return []site.Value{{Text: rest}, {Match: site.Below, Text: rest}}
+		return []proxymodel.Value{{Text: rest}, {Match: proxymodel.Below, Text: rest}}
 	}
-	return []site.Value{{Text: name}}
+	return []proxymodel.Value{{Text: name}}
 }
 
 // compareNames orders patterns as nginx tries them: exact names, the longest leading and trailing wildcards, then expressions.
-func compareNames(a, b site.Value) int {
-	rank := map[site.Match]int{site.Exact: 0, site.Below: 1, site.Begins: 2, site.Regexp: 3}
-	if a.Match == b.Match && (a.Match == site.Below || a.Match == site.Begins) {
+func compareNames(a, b proxymodel.Value) int {
+	rank := map[proxymodel.Match]int{proxymodel.Exact: 0, proxymodel.Below: 1, proxymodel.Begins: 2, proxymodel.Regexp: 3}
+	if a.Match == b.Match && (a.Match == proxymodel.Below || a.Match == proxymodel.Begins) {
 		return len(b.Text) - len(a.Text)
 	}
 	return rank[a.Match] - rank[b.Match]
@@ -247,12 +247,12 @@ func compareNames(a, b site.Value) int {
 // hostNames returns the names that select a server other than the default one, in the order in which nginx tries them.
 func (x *socket) hostNames() (out []hostName) {
 	var all []hostName
-	seen := map[site.Value]bool{{Text: "_"}: true, {}: true}
+	seen := map[proxymodel.Value]bool{{Text: "_"}: true, {}: true}
 	for _, s := range x.servers {
 		for _, name := range s.names {
 			for _, v := range hostValues(name) {
 				if !seen[v] {
-					seen[v], all = true, append(all, hostName{[]site.Value{v}, s})
+					seen[v], all = true, append(all, hostName{[]proxymodel.Value{v}, s})
 				}
 			}
 		}
@@ -281,11 +281,11 @@ func joinNames(all []hostName) (out []hostName) {
 		slices.Reverse(key)
 		at, joins := last[n.server]
 		switch v.Match {
-		case site.Exact: // they come first, and differ from each other
-		case site.Below:
+		case proxymodel.Exact: // they come first, and differ from each other
+		case proxymodel.Below:
 			byEnding.Related(string(key), func(i *int) { joins = joins && (*i <= at || !n.overlaps(out[*i])) })
 		default:
-			joins = joins && v.Match != site.Regexp && !slices.ContainsFunc(out[at+1:], n.overlaps)
+			joins = joins && v.Match != proxymodel.Regexp && !slices.ContainsFunc(out[at+1:], n.overlaps)
 		}
 		if joins {
 			out[at].values = append(out[at].values, v)
@@ -299,7 +299,7 @@ func joinNames(all []hostName) (out []hostName) {
 }
 
 func (n hostName) overlaps(other hostName) bool {
-	isRegexp := func(v site.Value) bool { return v.Match == site.Regexp }
+	isRegexp := func(v proxymodel.Value) bool { return v.Match == proxymodel.Regexp }
 	return slices.ContainsFunc(n.values, isRegexp) || slices.ContainsFunc(other.values, isRegexp) ||
-		site.Atom{Key: site.KeyHost, Values: n.values}.Overlaps(site.Atom{Key: site.KeyHost, Values: other.values})
+		proxymodel.Atom{Key: proxymodel.KeyHost, Values: n.values}.Overlaps(proxymodel.Atom{Key: proxymodel.KeyHost, Values: other.values})
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cli/importer/importtest"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 func TestErrorPageBecomesSignIn(t *testing.T) {
@@ -77,9 +77,9 @@ func TestLoginDoesNotReturnToItself(t *testing.T) {
 	const login = "location /oauth2/ { proxy_pass http://app; proxy_set_header X-Auth-Request-Redirect $request_uri; }"
 	for others, want := range map[string]bool{"": true, "location / { auth_request /oauth2/auth; proxy_pass http://app; }": false} {
 		r := importtest.Import(t, Read, upstreams+"server { "+login+others+" }")
-		set := slices.ContainsFunc(r.Site.Listeners[0].Rules, func(rule site.Rule) bool {
+		set := slices.ContainsFunc(r.Site.Listeners[0].Rules, func(rule proxymodel.Rule) bool {
 			isLogin := rule.Pool != "" && rule.ForwardAuth == nil
-			return isLogin && slices.Contains(rule.Request, site.Header{Op: site.OpSet, Name: "X-Auth-Request-Redirect", Value: "{path}{query}"})
+			return isLogin && slices.Contains(rule.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: "X-Auth-Request-Redirect", Value: "{path}{query}"})
 		})
 		if set != want {
 			t.Errorf("%q: got\n%s", others, r.Text)
@@ -101,8 +101,8 @@ func TestOnlyTheReturnToTheLoginPageIsRemoved(t *testing.T) {
 		r := importtest.Import(t, Read, upstreams+`server { location = /oauth2/auth { internal; proxy_pass http://app; }
 			location / { auth_request /oauth2/auth; proxy_pass http://app; }
 			location /a/ { proxy_pass http://app; `+tc.auth+" proxy_set_header "+tc.name+" "+tc.value+"; } }")
-		removed := slices.ContainsFunc(r.Site.Listeners[0].Rules, func(rule site.Rule) bool {
-			return slices.Contains(rule.Request, site.Header{Op: site.OpRemove, Name: tc.name})
+		removed := slices.ContainsFunc(r.Site.Listeners[0].Rules, func(rule proxymodel.Rule) bool {
+			return slices.Contains(rule.Request, proxymodel.Header{Op: proxymodel.OpRemove, Name: tc.name})
 		})
 		if removed != tc.want {
 			t.Errorf("%+v: got\n%s", tc, r.Text)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // subrequest returns the leaf of a subrequest, and the target of its proxy_pass. The location must do nothing but pass it on.
@@ -17,7 +17,7 @@ func (l *leaf) subrequest(uri string) (*leaf, target, error) {
 		return nil, target{}, fmt.Errorf("%s must select a location with proxy_pass", uri)
 	}
 	at.st.Done("")
-	s := state{scope: at.scope, vars: l.vars, path: site.Path{To: uri}}
+	s := state{scope: at.scope, vars: l.vars, path: proxymodel.Path{To: uri}}
 	for _, d := range at.block {
 		if d.name == "set" {
 			d.st.Done("")
@@ -38,25 +38,25 @@ var authServices = map[string]string{
 }
 
 // forwardAuth translates auth_request.
-func (l *leaf) forwardAuth() *site.ForwardAuth {
+func (l *leaf) forwardAuth() *proxymodel.ForwardAuth {
 	d := l.take("auth_request")
 	copied := l.copiedFields()
 	if d == nil || d.arg(0) == "off" {
 		return nil
 	}
 	sub, to, err := l.subrequest(d.arg(0))
-	var path site.Path
+	var path proxymodel.Path
 	if err == nil {
 		path, err = sub.upstreamPath(to)
 	}
-	if err == nil && (!path.Changed() || site.HasGroups(path.To+path.Query)) {
+	if err == nil && (!path.Changed() || proxymodel.HasGroups(path.To+path.Query)) {
 		err = errors.New("the path for an authentication service must be fixed")
 	}
 	if err != nil {
 		l.fail(d, err)
 		return nil
 	}
-	out := &site.ForwardAuth{Pool: sub.pool(to), URI: strings.TrimSuffix(path.To+"?"+path.Query, "?"), CopyHeaders: copied}
+	out := &proxymodel.ForwardAuth{Pool: sub.pool(to), URI: strings.TrimSuffix(path.To+"?"+path.Query, "?"), CopyHeaders: copied}
 	out.CopyCookies = slices.ContainsFunc(l.scope.all("add_header"), l.addsServiceCookie)
 	redirects := false
 	for old, replacement := range authServices {
@@ -87,7 +87,7 @@ func (l *leaf) checkServerConditions(auth *directive) {
 	auth.st.Approximate("the service is always asked, whereas nginx applies the server's if blocks to that request")
 	path, _, hasQuery := strings.Cut(auth.arg(0), "?")
 	client := state{scope: l.server.scope, vars: l.vars}
-	sub := state{scope: l.server.scope, vars: l.vars, path: site.Path{To: path, DropQuery: hasQuery}, noQuery: !hasQuery}
+	sub := state{scope: l.server.scope, vars: l.vars, path: proxymodel.Path{To: path, DropQuery: hasQuery}, noQuery: !hasQuery}
 	for _, d := range l.server.block {
 		if d.name != "if" {
 			continue
@@ -110,17 +110,17 @@ var requestDescriptions = []string{"x-original-url", "x-original-uri", "x-origin
 	"x-auth-request-redirect", "x-forwarded-ssl"}
 
 // serviceHeaders returns the fields that nginx sets for an authentication service, whose decision may depend on any of them.
-func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {
+func (l *leaf) serviceHeaders(knownService bool) (out []proxymodel.Header) {
 	for _, d := range l.takeAll("proxy_set_header") {
 		name, value := strings.ToLower(d.arg(0)), l.expand(d.arg(1), l.state)
 		text, err := l.placeholders(value, l.state, false)
 		switch {
-		case site.IsFraming(name), value == fieldVariable(name), knownService && strings.HasPrefix(name, "x-original-"):
+		case proxymodel.IsFraming(name), value == fieldVariable(name), knownService && strings.HasPrefix(name, "x-original-"):
 		case slices.Contains(requestDescriptions, name) && err == nil:
 			d.st.Approximate("the real servers also get this field")
-			out = append(out, site.Header{Op: site.OpSet, Name: d.arg(0), Value: text})
+			out = append(out, proxymodel.Header{Op: proxymodel.OpSet, Name: d.arg(0), Value: text})
 		case name == "proxy" && value == "", name == "early-data" && d.arg(1) == "$ssl_early_data": // a distributor accepts no early data
-			out = append(out, site.Header{Op: site.OpRemove, Name: d.arg(0)})
+			out = append(out, proxymodel.Header{Op: proxymodel.OpRemove, Name: d.arg(0)})
 		case l.sentByDefault(name, value):
 		case name == "host":
 			d.st.Approximate("the service gets the client's Host field")
@@ -165,7 +165,7 @@ func (l *leaf) copiedFields() (out []string) {
 }
 
 // mirror returns the pool that gets copies of the requests, or "". a is the action for the requests themselves.
-func (l *leaf) mirror(a *site.Action) (pool string) {
+func (l *leaf) mirror(a *proxymodel.Action) (pool string) {
 	if body := l.take("mirror_request_body"); body.arg(0) == "off" && l.scope.last("mirror") != nil {
 		l.scope.last("mirror").st.Omit("no copies are sent, as they would have the body of the request")
 		l.takeAll("mirror")

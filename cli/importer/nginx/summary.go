@@ -4,11 +4,11 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // public lists the directives whose arguments are not secrets, apart from the user information in URLs.
-var public = site.NewKeywords(map[string]string{
+var public = proxymodel.NewKeywords(map[string]string{
 	"location server upstream listen server_name include allow deny root alias index try_files error_page limit_* auth_basic* " +
 		"auth_request auth_request_set ssl_* satisfy real_ip_* set_real_ip_from resolver proxy_redirect proxy_cookie_* proxy_cache* " +
 		"proxy_next_upstream proxy_read_timeout proxy_send_timeout proxy_connect_timeout client_* keepalive_timeout send_timeout " +
@@ -16,7 +16,7 @@ var public = site.NewKeywords(map[string]string{
 })
 
 // private lists the directives that match a prefix in public or harmless, but whose arguments may be secrets.
-var private = site.NewKeywords(map[string]string{"env secure_link* ssl_conf_command proxy_cache_key proxy_cache_bypass": ""})
+var private = proxymodel.NewKeywords(map[string]string{"env secure_link* ssl_conf_command proxy_cache_key proxy_cache_bypass": ""})
 
 // summary returns the directive for comments and the report, without the arguments that could be passwords.
 func (d *directive) summary() string {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // table is a map, geo or split_clients block, which defines a variable.
@@ -23,7 +23,7 @@ type table struct {
 
 // entry is a value of a table with the keys that select it.
 type entry struct {
-	keys  []site.Value
+	keys  []proxymodel.Value
 	value string
 }
 
@@ -43,7 +43,7 @@ func (t *translator) readTable(d *directive) *table {
 			b.fallback = line.arg(0)
 		default:
 			for _, key := range b.keysOf(line) {
-				entries = append(entries, entry{[]site.Value{key}, line.arg(0)})
+				entries = append(entries, entry{[]proxymodel.Value{key}, line.arg(0)})
 			}
 		}
 	}
@@ -62,48 +62,48 @@ func (t *translator) readTable(d *directive) *table {
 	return b
 }
 
-func joinable(a, b site.Value) bool {
-	if a.Match == site.Regexp {
-		return b.Match == site.Regexp && site.ValidRegexp(a.Text) && site.ValidRegexp(b.Text)
+func joinable(a, b proxymodel.Value) bool {
+	if a.Match == proxymodel.Regexp {
+		return b.Match == proxymodel.Regexp && proxymodel.ValidRegexp(a.Text) && proxymodel.ValidRegexp(b.Text)
 	}
-	return b.Match != site.Regexp
+	return b.Match != proxymodel.Regexp
 }
 
-func (b *table) keysOf(line *directive) []site.Value {
+func (b *table) keysOf(line *directive) []proxymodel.Value {
 	key := line.name
 	switch {
 	case b.name == "geo":
-		p, err := site.ParseNetwork(key)
+		p, err := proxymodel.ParseNetwork(key)
 		if err != nil || len(line.args) != 1 {
 			b.err = fmt.Errorf("line %d: a route compares the client with networks only", line.Line)
 		}
-		return []site.Value{site.Network(p)}
+		return []proxymodel.Value{proxymodel.Network(p)}
 	case strings.HasPrefix(key, "~*"):
-		return []site.Value{{Match: site.Regexp, Text: "(?i)" + key[2:]}}
+		return []proxymodel.Value{{Match: proxymodel.Regexp, Text: "(?i)" + key[2:]}}
 	case b.hostnames || strings.HasPrefix(key, "~"):
 		return hostValues(key)
 	}
-	return []site.Value{{Text: site.LowerASCII(strings.TrimPrefix(key, `\`))}}
+	return []proxymodel.Value{{Text: proxymodel.LowerASCII(strings.TrimPrefix(key, `\`))}}
 }
 
 // compare orders entries by precedence, and keys that exclude each other by their value.
 func (b *table) compare(x, y entry) int {
 	if b.name == "geo" {
-		p, _ := site.ParseNetwork(x.keys[0].Text)
-		q, _ := site.ParseNetwork(y.keys[0].Text)
+		p, _ := proxymodel.ParseNetwork(x.keys[0].Text)
+		q, _ := proxymodel.ParseNetwork(y.keys[0].Text)
 		return cmp.Or(q.Bits()-p.Bits(), cmp.Compare(x.value, y.value))
 	}
-	if x.keys[0].Match == site.Exact && y.keys[0].Match == site.Exact {
+	if x.keys[0].Match == proxymodel.Exact && y.keys[0].Match == proxymodel.Exact {
 		return cmp.Compare(x.value, y.value)
 	}
 	return compareNames(x.keys[0], y.keys[0])
 }
 
 // selects returns the condition that the source of a table matches the keys of an entry.
-func (t *translator) selects(b *table, e entry, s state) site.Cond {
+func (t *translator) selects(b *table, e entry, s state) proxymodel.Cond {
 	b.st.Done("")
 	source := t.expand(b.source, s)
-	match := func(fold bool, keys ...site.Value) site.Cond {
+	match := func(fold bool, keys ...proxymodel.Value) proxymodel.Cond {
 		if b.hostnames {
 			keys = allowFinalDot(source, keys)
 		}
@@ -111,37 +111,37 @@ func (t *translator) selects(b *table, e entry, s state) site.Cond {
 	}
 	switch {
 	case b.name == "geo" && source == "${remote_addr}":
-		return t.server.client(site.Test(site.KeyClient, "", e.keys...))
+		return t.server.client(proxymodel.Test(proxymodel.KeyClient, "", e.keys...))
 	case b.name == "geo":
-		return site.Unknown(b.st, errors.New("a route compares only the client's address with networks"))
-	case e.keys[0].Match != site.Regexp:
+		return proxymodel.Unknown(b.st, errors.New("a route compares only the client's address with networks"))
+	case e.keys[0].Match != proxymodel.Regexp:
 		return match(true, e.keys...).Of(b.st)
 	}
-	var c site.Cond
+	var c proxymodel.Cond
 	if len(e.keys) > 1 {
 		c = match(false, e.keys...)
 	} else {
-		c = site.MatchPCRE(e.keys[0].Text, b.st, func(v site.Value) site.Cond { return match(false, v) })
+		c = proxymodel.MatchPCRE(e.keys[0].Text, b.st, func(v proxymodel.Value) proxymodel.Cond { return match(false, v) })
 	}
-	if slices.ContainsFunc(e.keys, func(v site.Value) bool { return v.Matches("") || !site.ValidRegexp(v.Text) }) {
+	if slices.ContainsFunc(e.keys, func(v proxymodel.Value) bool { return v.Matches("") || !proxymodel.ValidRegexp(v.Text) }) {
 		// nginx tries no expression on an empty text.
-		c = c.And(match(false, site.Value{}).Not())
+		c = c.And(match(false, proxymodel.Value{}).Not())
 	}
 	return c.Of(b.st)
 }
 
 // allowFinalDot returns values that also match the source with a dot at its end.
-func allowFinalDot(source string, keys []site.Value) (out []site.Value) {
+func allowFinalDot(source string, keys []proxymodel.Value) (out []proxymodel.Value) {
 	if slices.Contains([]string{"${host}", "${remote_addr}", "${request_method}"}, source) {
 		return keys
 	}
 	serverName := source == "${ssl_server_name}" || source == "${ssl_preread_server_name}" // only expressions see its dot
 	for _, v := range keys {
 		switch {
-		case !serverName && (v.Match == site.Exact || v.Match == site.Below):
-			out = append(out, v, site.Value{Match: v.Match, Text: v.Text + "."})
-		case v.Match == site.Regexp:
-			out = append(out, site.Piece{Start: "^", End: `\.?$`, Anywhere: true}.Embed(v))
+		case !serverName && (v.Match == proxymodel.Exact || v.Match == proxymodel.Below):
+			out = append(out, v, proxymodel.Value{Match: v.Match, Text: v.Text + "."})
+		case v.Match == proxymodel.Regexp:
+			out = append(out, proxymodel.Piece{Start: "^", End: `\.?$`, Anywhere: true}.Embed(v))
 		default:
 			out = append(out, v)
 		}
@@ -172,37 +172,37 @@ func (t *translator) triesExpressions(text string, depth int) bool {
 	return slices.ContainsFunc(variable.FindAllString(text, -1), func(v string) bool {
 		b := t.tables[variableName(v)]
 		return b != nil && (depth > 3 || t.triesExpressions(b.source, depth+1) ||
-			slices.ContainsFunc(b.entries, func(e entry) bool { return e.keys[0].Match == site.Regexp }))
+			slices.ContainsFunc(b.entries, func(e entry) bool { return e.keys[0].Match == proxymodel.Regexp }))
 	})
 }
 
 // bind calls then for each combination of values that the tables in a text can have, and returns the rules for all of them.
-func (t *translator) bind(text string, s state, then func(state) site.Rules) site.Rules {
+func (t *translator) bind(text string, s state, then func(state) proxymodel.Rules) proxymodel.Rules {
 	text = t.expand(text, s)
 	name, b := t.firstTable(text)
 	switch {
 	case b == nil:
 		return then(s)
 	case t.exhausted():
-		return site.Close(b.st, site.ErrTooComplex)
+		return proxymodel.Close(b.st, proxymodel.ErrTooComplex)
 	}
-	with := func(value string) site.Rules { return t.bind(text, t.valued(name, value, s), then) }
+	with := func(value string) proxymodel.Rules { return t.bind(text, t.valued(name, value, s), then) }
 	if b.name == "split_clients" {
 		return split(b, with)
 	}
 	b.st.Done("")
 	out := with(b.fallback)
 	for _, e := range slices.Backward(b.entries) {
-		out = site.Branch(t.selects(b, e, s.with(name, lostValue)), func() site.Rules { return with(e.value) }, func() site.Rules { return out })
+		out = proxymodel.Branch(t.selects(b, e, s.with(name, lostValue)), func() proxymodel.Rules { return with(e.value) }, func() proxymodel.Rules { return out })
 	}
 	return out
 }
 
 // split returns the rules for split_clients: each value applies to a percentage of the clients.
-func split(b *table, with func(value string) site.Rules) site.Rules {
+func split(b *table, with func(value string) proxymodel.Rules) proxymodel.Rules {
 	b.st.Approximate("the shares are the same, but a hash of the client's address selects other clients for them")
 	type share struct {
-		rules   site.Rules
+		rules   proxymodel.Rules
 		percent float64 // of the clients that no earlier share has
 	}
 	var shares []share
@@ -211,18 +211,18 @@ func split(b *table, with func(value string) site.Rules) site.Rules {
 	for _, e := range b.entries {
 		n, err := strconv.ParseFloat(strings.TrimSuffix(e.keys[0].Text, "%"), 64)
 		if err != nil || !(n > 0 && n <= left) {
-			return site.Close(b.st, errors.New("the percentages are not valid"))
+			return proxymodel.Close(b.st, errors.New("the percentages are not valid"))
 		}
 		rules := with(e.value)
 		pool := rules[0].Pool // routes to one pool select the same clients, and routes to different pools independent ones
-		if pool == "" || slices.Contains(pools, pool) || slices.ContainsFunc(rules, func(r site.Rule) bool { return r.Pool != pool }) {
-			return site.Close(b.st, errors.New("routes split clients only if each value leads to a different pool"))
+		if pool == "" || slices.Contains(pools, pool) || slices.ContainsFunc(rules, func(r proxymodel.Rule) bool { return r.Pool != pool }) {
+			return proxymodel.Close(b.st, errors.New("routes split clients only if each value leads to a different pool"))
 		}
 		pools, shares, left = append(pools, pool), append(shares, share{rules, n * 100 / left}), left-n
 	}
 	out := with(b.fallback)
 	for _, x := range slices.Backward(shares) {
-		out = site.If(site.Percent(x.percent, x.rules[0].Pool), x.rules, out)
+		out = proxymodel.If(proxymodel.Percent(x.percent, x.rules[0].Pool), x.rules, out)
 	}
 	return out
 }

@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // timeouts translates the timeouts at the top of the file.
 func (t *translator) timeouts(http *scope) {
-	places := func(name string, byDefault time.Duration) (out []site.WrittenTimeout) {
+	places := func(name string, byDefault time.Duration) (out []proxymodel.WrittenTimeout) {
 		for _, server := range http.own("server") {
 			if own(server.block, name) == nil {
 				out = append(out, http.last(name).timeoutOr(byDefault))
@@ -31,30 +31,30 @@ func (t *translator) timeouts(http *scope) {
 // clientTimeout returns timeouts: client for a scope, or 0 for the default.
 func clientTimeout(s *scope) time.Duration {
 	upload, download := s.last("client_body_timeout").timeoutOr(time.Minute), s.last("send_timeout").timeoutOr(time.Minute)
-	return site.LongestTimeout([]site.WrittenTimeout{upload, download}, "uploads and downloads")
+	return proxymodel.LongestTimeout([]proxymodel.WrittenTimeout{upload, download}, "uploads and downloads")
 }
 
 // routeTimeouts returns the timeouts of a leaf, other than those at the top of the file.
-func (l *leaf) routeTimeouts(to target) site.RouteTimeouts {
-	out := site.RouteTimeouts{Tunnel: l.take(to.prefix + "read_timeout").timeout()}
+func (l *leaf) routeTimeouts(to target) proxymodel.RouteTimeouts {
+	out := proxymodel.RouteTimeouts{Tunnel: l.take(to.prefix + "read_timeout").timeout()}
 	if own := clientTimeout(l.scope); own != clientTimeout(l.top) {
 		out.Client = own
 	}
 	return out
 }
 
-func (d *directive) timeoutOr(byDefault time.Duration) site.WrittenTimeout {
+func (d *directive) timeoutOr(byDefault time.Duration) proxymodel.WrittenTimeout {
 	if d == nil {
-		return site.WrittenTimeout{Duration: byDefault}
+		return proxymodel.WrittenTimeout{Duration: byDefault}
 	}
 	if len(d.args) > 1 {
 		d.st.Differs("responses have no Keep-Alive field")
 	}
-	return site.WrittenTimeout{Duration: d.timeout(), By: d.st}
+	return proxymodel.WrittenTimeout{Duration: d.timeout(), By: d.st}
 }
 
 // timeout returns the argument of a directive as a timeout of a distributor, or 0 for its default.
-func (d *directive) timeout() time.Duration { return d.timeoutUpTo(site.MaxTimeout) }
+func (d *directive) timeout() time.Duration { return d.timeoutUpTo(proxymodel.MaxTimeout) }
 
 func (d *directive) timeoutUpTo(longest time.Duration) time.Duration {
 	if d == nil {
@@ -65,7 +65,7 @@ func (d *directive) timeoutUpTo(longest time.Duration) time.Duration {
 		d.st.Omit(err.Error() + "; the distributor's default applies")
 		return 0
 	}
-	return site.Timeout(max(n, time.Millisecond), longest, d.st) // nginx does not wait at all with 0
+	return proxymodel.Timeout(max(n, time.Millisecond), longest, d.st) // nginx does not wait at all with 0
 }
 
 const day = 24 * time.Hour

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // tls translates the TLS settings of all servers of a socket.
-func (t *translator) tls(l *site.Listener) {
+func (t *translator) tls(l *proxymodel.Listener) {
 	x := t.socket
-	l.Protocol = site.HTTPS
-	seen := map[site.Certificate]bool{}
+	l.Protocol = proxymodel.HTTPS
+	seen := map[proxymodel.Certificate]bool{}
 	for _, s := range slices.Concat([]*server{x.defaultServer}, x.servers) {
 		t.certificates(s, l, seen)
 		t.stapling(s)
@@ -20,22 +20,22 @@ func (t *translator) tls(l *site.Listener) {
 	}
 	if l.Certificates == nil {
 		x.by.Approximate("the configuration names no certificate: replace fullchain.pem and privkey.pem")
-		l.Certificates = []site.Certificate{{Cert: "fullchain.pem", Key: "privkey.pem"}}
+		l.Certificates = []proxymodel.Certificate{{Cert: "fullchain.pem", Key: "privkey.pem"}}
 	}
 	t.clientAuth(l)
 }
 
-func (t *translator) certificates(s *server, l *site.Listener, seen map[site.Certificate]bool) {
+func (t *translator) certificates(s *server, l *proxymodel.Listener, seen map[proxymodel.Certificate]bool) {
 	certs, keys := s.takeAll("ssl_certificate"), s.takeAll("ssl_certificate_key")
 	for i, c := range certs {
 		if i >= len(keys) || strings.Contains(c.arg(0)+keys[i].arg(0), "$") || strings.HasPrefix(keys[i].arg(0), "data:") {
 			c.st.Omit("clients get another certificate: list the files of this one and of its key in certificates")
 			continue
 		}
-		pair := site.Certificate{Cert: t.absolute(c.arg(0)), Key: t.absolute(keys[i].arg(0))}
-		site.NoteRenewal(pair.Cert, c.st)
+		pair := proxymodel.Certificate{Cert: t.absolute(c.arg(0)), Key: t.absolute(keys[i].arg(0))}
+		proxymodel.NoteRenewal(pair.Cert, c.st)
 		if len(l.Certificates) > 0 && pair != l.Certificates[0] {
-			site.NoteSelection(pair.Cert, c.st, s.names...)
+			proxymodel.NoteSelection(pair.Cert, c.st, s.names...)
 		}
 		if !seen[pair] {
 			seen[pair], l.Certificates = true, append(l.Certificates, pair)
@@ -44,7 +44,7 @@ func (t *translator) certificates(s *server, l *site.Listener, seen map[site.Cer
 }
 
 // versions translates ssl_protocols. The listener requires TLS 1.3 if any of its servers does.
-func (t *translator) versions(s *server, l *site.Listener) {
+func (t *translator) versions(s *server, l *proxymodel.Listener) {
 	d := s.take("ssl_protocols")
 	switch {
 	case d == nil:
@@ -73,12 +73,12 @@ func (t *translator) stapling(s *server) {
 
 // lacksResponder reports whether the certificate in a file is known to have no OCSP responder.
 func lacksResponder(path string) bool {
-	c := site.ReadCertificate(path)
+	c := proxymodel.ReadCertificate(path)
 	return c != nil && len(c.OCSPServer) == 0
 }
 
 // clientAuth translates ssl_verify_client. Routes refuse requests without a certificate, unless all servers require one.
-func (t *translator) clientAuth(l *site.Listener) {
+func (t *translator) clientAuth(l *proxymodel.Listener) {
 	x := t.socket
 	byServer := map[*server][2]string{} // the files of authorities and revocation lists
 	var authorities [][2]string
@@ -90,7 +90,7 @@ func (t *translator) clientAuth(l *site.Listener) {
 	}
 	authorities = slices.Compact(authorities)
 	if len(authorities) == 1 && len(byServer) == len(x.servers) {
-		l.ClientAuth = []site.ClientAuth{{CA: authorities[0][0], CRL: authorities[0][1], Mode: "optional"}}
+		l.ClientAuth = []proxymodel.ClientAuth{{CA: authorities[0][0], CRL: authorities[0][1], Mode: "optional"}}
 		if !slices.ContainsFunc(x.servers, func(s *server) bool { return s.needCertificate == nil }) {
 			l.ClientAuth[0].Mode = ""
 			for _, s := range x.servers {
@@ -101,7 +101,7 @@ func (t *translator) clientAuth(l *site.Listener) {
 	}
 	for _, s := range x.servers {
 		names, complete := s.serverNames()
-		auth := site.ClientAuth{CA: byServer[s][0], CRL: byServer[s][1], Mode: "optional", Hosts: site.Atom{Values: names}.Texts()}
+		auth := proxymodel.ClientAuth{CA: byServer[s][0], CRL: byServer[s][1], Mode: "optional", Hosts: proxymodel.Atom{Values: names}.Texts()}
 		switch {
 		case !s.verifies:
 			continue
@@ -135,7 +135,7 @@ func (t *translator) authority(s *server) string {
 	if depth != nil {
 		depth.st.Approximate("chains of any length are accepted if an authority has signed them")
 	}
-	site.NoteAuthorities(t.absolute(ca.arg(0)), ca.st)
+	proxymodel.NoteAuthorities(t.absolute(ca.arg(0)), ca.st)
 	return t.absolute(ca.arg(0))
 }
 
@@ -145,20 +145,20 @@ func (t *translator) revocationLists(s *server) string {
 	if d == nil {
 		return ""
 	}
-	d.st.Approximate(site.RevocationCaveat)
+	d.st.Approximate(proxymodel.RevocationCaveat)
 	return t.absolute(d.arg(0))
 }
 
 func (s *server) close(d *directive, err error) {
-	s.causes = append(s.causes, site.Cause{By: d.st, Err: err})
+	s.causes = append(s.causes, proxymodel.Cause{By: d.st, Err: err})
 }
 
 // serverNames returns the names of a server that a ClientHello can be compared with, and whether those are all.
-func (s *server) serverNames() (out []site.Value, complete bool) {
+func (s *server) serverNames() (out []proxymodel.Value, complete bool) {
 	complete = true
 	for _, name := range s.names {
 		for _, v := range hostValues(name) {
-			if (v.Match == site.Exact || v.Match == site.Below) && site.IsHostName(v.Text) && strings.Trim(v.Text, "0123456789.") != "" {
+			if (v.Match == proxymodel.Exact || v.Match == proxymodel.Below) && proxymodel.IsHostName(v.Text) && strings.Trim(v.Text, "0123456789.") != "" {
 				out = append(out, v)
 			} else {
 				complete = false
@@ -169,7 +169,7 @@ func (s *server) serverNames() (out []site.Value, complete bool) {
 }
 
 // rejectHandshakes refuses the requests on connections whose server name selects a server with ssl_reject_handshake.
-func (t *translator) rejectHandshakes(rules site.Rules) site.Rules {
+func (t *translator) rejectHandshakes(rules proxymodel.Rules) proxymodel.Rules {
 	x := t.socket
 	if !slices.ContainsFunc(x.servers, func(s *server) bool { return s.scope.on("ssl_reject_handshake") }) {
 		return rules
@@ -183,16 +183,16 @@ func (t *translator) rejectHandshakes(rules site.Rules) site.Rules {
 		}
 		return d.arg(0) == "on"
 	}
-	rejected := site.Constant(rejects(x.defaultServer))
+	rejected := proxymodel.Constant(rejects(x.defaultServer))
 	for _, n := range slices.Backward(x.hostNames()) {
-		named := site.Never
+		named := proxymodel.Never
 		for _, v := range n.values {
-			named = named.Or(site.TestServerName(v))
+			named = named.Or(proxymodel.TestServerName(v))
 		}
-		rejected = pick(named, site.Constant(rejects(n.server)), rejected)
+		rejected = pick(named, proxymodel.Constant(rejects(n.server)), rejected)
 	}
 	if by == nil {
 		return rules
 	}
-	return site.If(rejected.Of(by.st), site.Do(site.Action{Settings: site.Settings{Answer: &site.Answer{Status: 421}}, By: by.st}), rules)
+	return proxymodel.If(rejected.Of(by.st), proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: by.st}), rules)
 }

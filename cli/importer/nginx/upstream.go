@@ -10,18 +10,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 var protocols = map[string]string{"https": "https", "grpc": "h2c", "grpcs": "h2"}
 
 // pool returns the name of the pool for a target with the settings of the leaf.
 func (l *leaf) pool(to target) string {
-	p := site.Pool{Name: strings.TrimSuffix(strings.TrimPrefix(to.host, "unix:/"), ":"+defaultPorts[to.scheme]), At: to.Place}
+	p := proxymodel.Pool{Name: strings.TrimSuffix(strings.TrimPrefix(to.host, "unix:/"), ":"+defaultPorts[to.scheme]), At: to.Place}
 	p.Protocol, p.TLS = protocols[to.scheme], l.serverTLS(to)
 	p.BufferRequests = l.buffersRequests(to)
 	p.Timeout = l.take(to.prefix + "read_timeout").timeout()
-	p.ConnectTimeout = l.take(to.prefix + "connect_timeout").timeoutUpTo(site.MaxConnectTimeout)
+	p.ConnectTimeout = l.take(to.prefix + "connect_timeout").timeoutUpTo(proxymodel.MaxConnectTimeout)
 	if d := l.take(to.prefix + "send_timeout"); d != nil && d.timeout() != cmp.Or(p.Timeout, time.Minute) {
 		d.st.Approximate("the pool's timeout applies to reads and writes")
 	}
@@ -37,9 +37,9 @@ func (l *leaf) pool(to target) string {
 	} else if address, err := withPort(to.host, defaultPorts[to.scheme]); err != nil {
 		l.fail(to.directive, err)
 	} else {
-		p.Servers = []site.Server{{Address: address}}
+		p.Servers = []proxymodel.Server{{Address: address}}
 		if p.Servers[0].HasName() && !strings.Contains(to.arg(0), "$") {
-			to.st.Differs(site.ResolvedAgain)
+			to.st.Differs(proxymodel.ResolvedAgain)
 		}
 	}
 	l.resolver(&p)
@@ -86,13 +86,13 @@ func (l *leaf) retryOn(to target, timeout time.Duration) (out []any) {
 		case arg == "error", arg == "timeout" && limit > 0 && limit <= timeout:
 		case arg == "timeout":
 			out = append(out, arg)
-		case err == nil && to.prefix == "proxy_" && site.CanRetryOn(status):
+		case err == nil && to.prefix == "proxy_" && proxymodel.CanRetryOn(status):
 			out = append(out, status)
 		default:
 			d.st.Approximate(arg + " causes no retry")
 		}
 	}
-	d.st.Differs(site.RetriesOnce)
+	d.st.Differs(proxymodel.RetriesOnce)
 	if l.scope.last(d.name+"_tries").arg(0) == "1" {
 		return nil
 	}
@@ -100,15 +100,15 @@ func (l *leaf) retryOn(to target, timeout time.Duration) (out []any) {
 }
 
 // resolver translates the directive of that name for a pool with host names.
-func (l *leaf) resolver(p *site.Pool) {
+func (l *leaf) resolver(p *proxymodel.Pool) {
 	d := l.take("resolver")
-	if d == nil || !slices.ContainsFunc(p.Servers, site.Server.HasName) {
+	if d == nil || !slices.ContainsFunc(p.Servers, proxymodel.Server.HasName) {
 		return
 	}
 	if strings.HasPrefix(d.arg(0), "127.0.0.") { // usually Docker or systemd-resolved
-		d.st.Differs(site.SystemResolver)
+		d.st.Differs(proxymodel.SystemResolver)
 	} else {
-		d.st.Approximate(site.SystemResolver)
+		d.st.Approximate(proxymodel.SystemResolver)
 	}
 	if valid, err := parseDuration(d.option("valid")); err == nil {
 		p.MaxTTL = min(max(valid, time.Second), time.Hour)
@@ -116,7 +116,7 @@ func (l *leaf) resolver(p *site.Pool) {
 }
 
 // serverTLS returns the TLS settings for connections to servers.
-func (l *leaf) serverTLS(to target) (out site.ServerTLS) {
+func (l *leaf) serverTLS(to target) (out proxymodel.ServerTLS) {
 	take := func(name string) *directive { return l.take(to.prefix + "ssl_" + name) }
 	verify, sni := take("verify").arg(0) == "on", take("server_name").arg(0) == "on"
 	name, ca, cert, key := take("name"), take("trusted_certificate"), take("certificate"), take("certificate_key")
@@ -144,7 +144,7 @@ func (l *leaf) serverTLS(to target) (out site.ServerTLS) {
 }
 
 // upstream translates an upstream block. An unknown directive in it closes the leaf.
-func (l *leaf) upstream(block *directive, p *site.Pool) {
+func (l *leaf) upstream(block *directive, p *proxymodel.Pool) {
 	p.Balance = "roundrobin"
 	var servers []*directive
 	for _, d := range block.block {
@@ -157,18 +157,18 @@ func (l *leaf) upstream(block *directive, p *site.Pool) {
 			d.st.Differs("the less busy of two random servers is used")
 			p.Balance = ""
 		case "ip_hash":
-			d.st.Differs(site.OtherHash + "; it covers the whole IPv4 address instead of its first three bytes")
-			p.Balance, p.Hash = "", site.Hash{By: "client"}
+			d.st.Differs(proxymodel.OtherHash + "; it covers the whole IPv4 address instead of its first three bytes")
+			p.Balance, p.Hash = "", proxymodel.Hash{By: "client"}
 		case "hash":
 			l.hash(d, p)
 		case "sticky":
-			p.Sticky = &site.Sticky{Enabled: true}
+			p.Sticky = &proxymodel.Sticky{Enabled: true}
 			d.st.Approximate("a cookie of the distributor keeps clients on their servers")
 		case "resolver":
-			d.st.Approximate(site.SystemResolver)
+			d.st.Approximate(proxymodel.SystemResolver)
 		case "keepalive", "keepalive_requests", "keepalive_time", "keepalive_timeout":
 			if !p.SingleRequest {
-				d.st.Differs(site.Reuses)
+				d.st.Differs(proxymodel.Reuses)
 			}
 		case "zone", "resolver_timeout":
 			d.st.Unneeded("tunes nginx")
@@ -177,7 +177,7 @@ func (l *leaf) upstream(block *directive, p *site.Pool) {
 				l.fail(d, err)
 			}
 		default:
-			l.fail(d, site.ErrUnknown)
+			l.fail(d, proxymodel.ErrUnknown)
 		}
 	}
 	for _, d := range servers {
@@ -187,7 +187,7 @@ func (l *leaf) upstream(block *directive, p *site.Pool) {
 	}
 }
 
-func (l *leaf) hash(d *directive, p *site.Pool) {
+func (l *leaf) hash(d *directive, p *proxymodel.Pool) {
 	name := variableName(l.expand(d.arg(0), state{}))
 	switch kind, rest, _ := strings.Cut(name, "_"); {
 	case strings.ContainsAny(name, "${}"):
@@ -199,21 +199,21 @@ func (l *leaf) hash(d *directive, p *site.Pool) {
 	case name == "request_path":
 		p.Hash.By = "path"
 	case kind == "cookie":
-		p.Hash = site.Hash{By: "cookie", Name: strings.Trim(d.arg(0), "${}")[len("cookie_"):]}
+		p.Hash = proxymodel.Hash{By: "cookie", Name: strings.Trim(d.arg(0), "${}")[len("cookie_"):]}
 	case kind == "http":
-		p.Hash = site.Hash{By: "header", Name: fieldName(rest)}
+		p.Hash = proxymodel.Hash{By: "header", Name: fieldName(rest)}
 	}
 	if p.Hash.By == "" {
 		d.st.Omit("servers take turns, as a pool hashes only the client, the path, a cookie or a header field")
 		return
 	}
-	d.st.Differs(site.OtherHash)
+	d.st.Differs(proxymodel.OtherHash)
 	p.Balance = ""
 }
 
-func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
+func (l *leaf) upstreamServer(d *directive, p *proxymodel.Pool) {
 	address, err := withPort(d.arg(0), "80")
-	s, ramp := site.Server{Address: address}, time.Duration(0)
+	s, ramp := proxymodel.Server{Address: address}, time.Duration(0)
 	for _, arg := range d.args[min(1, len(d.args)):] {
 		key, value, _ := strings.Cut(arg, "=")
 		n, invalid := strconv.Atoi(value)
@@ -257,7 +257,7 @@ func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 }
 
 // noteServer reports the options of a server that have another meaning in a distributor.
-func noteServer(d *directive, s site.Server) {
+func noteServer(d *directive, s proxymodel.Server) {
 	if s.MaxConnections > 0 {
 		d.st.Differs("above max_conns, requests wait for up to 5s and then get 503; they do not go to a backup server")
 	}
@@ -265,12 +265,12 @@ func noteServer(d *directive, s site.Server) {
 		d.st.Differs("only consecutive failures count, statuses do not, and fail_timeout doubles with each further ejection")
 	}
 	if s.HasName() && !slices.Contains(d.args, "resolve") {
-		d.st.Differs(site.ResolvedAgain)
+		d.st.Differs(proxymodel.ResolvedAgain)
 	}
 }
 
 // limitFailures moves max_fails and fail_timeout into the ranges that a distributor accepts.
-func limitFailures(p *site.Pool, by *directive) {
+func limitFailures(p *proxymodel.Pool, by *directive) {
 	const maxFails = 1000
 	if p.MaxFails != nil && *p.MaxFails > maxFails {
 		p.MaxFails = new(maxFails)
@@ -278,6 +278,6 @@ func limitFailures(p *site.Pool, by *directive) {
 	}
 	if nearest := min(max(p.FailTimeout, 100*time.Millisecond), time.Hour); p.FailTimeout != 0 && nearest != p.FailTimeout {
 		p.FailTimeout = nearest
-		by.st.Approximate("fail_timeout is " + site.FormatDuration(nearest) + ": a distributor accepts 100ms to 1h")
+		by.st.Approximate("fail_timeout is " + proxymodel.FormatDuration(nearest) + ": a distributor accepts 100ms to 1h")
 	}
 }

@@ -8,14 +8,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // state is what is known of a request at some point of its evaluation. It is a value: each branch has its own.
 type state struct {
 	scope *scope
 	vars  map[string]string // expanded; their remaining variables depend on the request
-	path  site.Path
+	path  proxymodel.Path
 	// groups is the expression on the client's path whose captures $1 to $9 are; "" if they are not known.
 	groups string
 
@@ -47,7 +47,7 @@ var namedGroup = regexp.MustCompile(`\(\?P?[<'](\w+)[>']`)
 // captured returns the state after an expression was tried. onPath is true if it has matched the current path.
 func (s state) captured(e string, onPath bool) state {
 	for name, value := range s.vars {
-		if site.HasGroups(value) {
+		if proxymodel.HasGroups(value) {
 			s = s.with(name, lostValue)
 		}
 	}
@@ -59,7 +59,7 @@ func (s state) captured(e string, onPath bool) state {
 	for _, m := range namedGroup.FindAllStringSubmatch(e, -1) {
 		value := lostValue
 		if s.groups != "" && re.SubexpIndex(m[1]) > 0 && re.SubexpIndex(m[1]) < 10 {
-			value = site.Group(re.SubexpIndex(m[1]))
+			value = proxymodel.Group(re.SubexpIndex(m[1]))
 		}
 		s = s.with(strings.ToLower(m[1]), value)
 	}
@@ -90,7 +90,7 @@ func (t *translator) expand(text string, s state) string {
 		case "uri", "document_uri":
 			if name = "uri"; !s.path.Changed() {
 				return requestPath
-			} else if !site.HasGroups(s.path.To) {
+			} else if !proxymodel.HasGroups(s.path.To) {
 				return s.path.To
 			}
 		case "query_string":
@@ -132,7 +132,7 @@ func (t *translator) constant(name string) (string, bool) {
 
 // placeholderOf maps variables to the placeholders of a distributor's file.
 var placeholderOf = map[string]string{
-	"host": "{host}", "http_host": site.HostWithPort, "request_uri": "{path}{query}", "request_path": "{path}", "query": "{query}",
+	"host": "{host}", "http_host": proxymodel.HostWithPort, "request_uri": "{path}{query}", "request_path": "{path}", "query": "{query}",
 	"request_method": "{method}", "remote_addr": "{client}", "request_id": "{request_id}", "remote_user": "{user}",
 	"ssl_client_s_dn": "{tls_client_subject}", "ssl_client_i_dn": "{tls_client_issuer}", "ssl_client_serial": "{tls_client_serial}",
 	"ssl_client_verify": "{tls_client_verify}", "ssl_client_escaped_cert": "{tls_client_certificate}",
@@ -148,8 +148,8 @@ func withQuery(text string, s state) string {
 
 // placeholders returns an expanded text in the syntax of a distributor's file. groups is true if it may refer to captures.
 func (t *translator) placeholders(text string, s state, groups bool) (out string, err error) {
-	if site.HasPlaceholder(variable.ReplaceAllString(text, " ")) {
-		return "", site.ErrBraces
+	if proxymodel.HasPlaceholder(variable.ReplaceAllString(text, " ")) {
+		return "", proxymodel.ErrBraces
 	}
 	out = variable.ReplaceAllStringFunc(withQuery(text, s), func(v string) string {
 		name := variableName(v)
@@ -159,9 +159,9 @@ func (t *translator) placeholders(text string, s state, groups bool) (out string
 			return "{client}"
 		case placeholderOf[name] != "" && (!strings.HasPrefix(name, "ssl_client_") || t.server.verifies):
 			return placeholderOf[name]
-		case site.HasGroups(v) && groups && s.groups != "":
+		case proxymodel.HasGroups(v) && groups && s.groups != "":
 			return v
-		case isField && (!site.IsForwarded(fieldName(field)) || t.socket.forwarded):
+		case isField && (!proxymodel.IsForwarded(fieldName(field)) || t.socket.forwarded):
 			return "{header." + fieldName(field) + "}"
 		}
 		err = cmp.Or(err, fmt.Errorf("a distributor has no placeholder for $%s here", name))

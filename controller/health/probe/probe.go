@@ -19,7 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/host/exhausted"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Prober runs probes. The zero value is ready to use.
@@ -337,7 +337,7 @@ func plain(ctx context.Context, err error, timeout time.Duration) error {
 	case exhausted.Is(err): // such as a script that cannot start
 		return err
 	}
-	return errors.New(plaintext.Line(conf.ShowHosts(err.Error()), maxReason)) // parts of the text may come from the server
+	return errors.New(phrase.Line(conf.ShowHosts(err.Error()), maxReason)) // parts of the text may come from the server
 }
 
 // maxReason is the maximum length of a failure reason, in bytes.

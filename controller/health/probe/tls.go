@@ -9,7 +9,6 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/certfile"
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // tlsConfig returns the TLS configuration of the probe. Files are read each time, because they may be renewed.
@@ -18,7 +17,7 @@ func (w *wire) tlsConfig(protocols ...string) (*tls.Config, error) {
 	c := &tls.Config{ServerName: t.ServerName, InsecureSkipVerify: t.Insecure, NextProtos: protocols,
 		CipherSuites: certfile.ClientCipherSuites(), Renegotiation: tls.RenegotiateOnceAsClient}
 	if t.CA != "" {
-		pem, err := plaintext.ReadPEM(t.CA)
+		pem, err := certfile.ReadPEM(t.CA)
 		if err != nil {
 			return nil, err
 		}

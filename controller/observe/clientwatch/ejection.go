@@ -8,7 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/echo"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -51,7 +51,7 @@ func (all ejections) update(s *site, convicted map[*endpoint][]conviction, now t
 				out = make(map[ipvs.DestKey]ejection)
 			}
 			out[c.server] = ejection{since: now, reason: fmt.Sprintf("it is ejected, because its last %s %s",
-				plaintext.Plural(len(c.voters), "client"), symptom(c.stage))}
+				phrase.Plural(len(c.voters), "client"), symptom(c.stage))}
 			if affordable(svc, e.serving, out) {
 				all[svc.Key] = out
 			}

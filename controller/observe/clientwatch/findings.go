@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/observe/handshake"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -102,7 +102,7 @@ func (s *site) endpointProblem(e *endpoint, v *votes) problem.Problem {
 		p.AllClients = e.service != nil && !e.service.MultiPort()
 	}
 	p.Cause, p.Fix = s.explain(e, &v.failures, v.stage,
-		fmt.Sprintf("%d of %s %s", len(v.voters), plaintext.Plural(v.tried, "recent client"), symptom(v.stage)))
+		fmt.Sprintf("%d of %s %s", len(v.voters), phrase.Plural(v.tried, "recent client"), symptom(v.stage)))
 	return p
 }
 
@@ -118,7 +118,7 @@ func (s *site) serverProblem(e *endpoint, c *conviction) problem.Problem {
 		p.Text = fmt.Sprintf("real server %s of %s has failed its clients, and currently gets none", name, e.subject())
 	}
 	p.Cause, p.Fix = s.explain(e, &c.failures, c.stage,
-		fmt.Sprintf("its last %s %s, while other servers served %d", plaintext.Plural(len(c.voters), "client"), symptom(c.stage), c.others))
+		fmt.Sprintf("its last %s %s, while other servers served %d", phrase.Plural(len(c.voters), "client"), symptom(c.stage), c.others))
 	p.Fix += "; to take it out, run drover server drain " + name
 	return p
 }
@@ -127,7 +127,7 @@ func (s *site) serverProblem(e *endpoint, c *conviction) problem.Problem {
 // real server has a route to them.
 func (s *site) unservedProblem(e *endpoint, f *failures) problem.Problem {
 	p := problem.NeverServed.New(problem.Details{Text: e.subject() + " has not served any client recently"})
-	p.Cause, p.Fix = s.explain(e, f, handshake.Connect, plaintext.Plural(len(f.voters), "client")+" "+symptom(handshake.Connect))
+	p.Cause, p.Fix = s.explain(e, f, handshake.Connect, phrase.Plural(len(f.voters), "client")+" "+symptom(handshake.Connect))
 	unrouted := 0
 	for k := range e.serving {
 		if r := s.agentResult(k.Addr, e.addr.Addr()); r != nil && !r.Gateway.IsValid() {
@@ -189,4 +189,4 @@ func (s *site) describeServers(e *endpoint, f *failures) (names string, masquera
 	return joinNames(list), masquerading, lostEcho
 }
 
-func joinNames(list []string) string { return plaintext.List(list, maxNames) }
+func joinNames(list []string) string { return phrase.List(list, maxNames) }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/api/spec/worktime"
+	"github.com/drover-lb/drover/api/spec/timelimit"
 	"github.com/drover-lb/drover/controller/observe/handshake"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
@@ -31,7 +31,7 @@ func (m *Monitor) readThresholds(ctx context.Context, s *site, now time.Time) {
 	if now.Sub(m.tableReads.at) < time.Duration(m.tableReads.listed)*idlePause {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshake.Interval+worktime.ForSpec(s.index.spec))
+	ctx, cancel := context.WithTimeout(ctx, handshake.Interval+timelimit.ForSpec(s.index.spec))
 	defer cancel()
 	m.tableReads = lastRead{now, s.index.servers}
 	if table, err := m.o.Table(ctx); err == nil { // the controller reports errors

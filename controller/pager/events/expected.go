@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 )
 
@@ -58,7 +58,7 @@ func (e *Log) WarnOverdue() (pending bool) {
 			continue
 		}
 		if e.forget(x) && known {
-			e.Put(notify.Event{Level: slog.LevelWarn, Kind: sink.Health, Service: h.Service, Server: h.Server, State: h.State,
+			e.Put(notify.Event{Level: slog.LevelWarn, Kind: notifyconf.Health, Service: h.Service, Server: h.Server, State: h.State,
 				Text: h.String()}, true)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -43,7 +43,7 @@ func (e *Log) Restore(dataDir string) {
 		return
 	}
 	e.journal = &journal{path: filepath.Join(dataDir, journalFile), appended: -1}
-	text, err := plaintext.ReadFile(e.journal.path, maxJournal)
+	text, err := textfile.ReadFile(e.journal.path, maxJournal)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		e.log.Warn("failed to read the events from before this start", "error", err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -51,7 +51,7 @@ func (e *Log) Add(level slog.Level, kind, format string, args ...any) {
 // Put is like Add, for an event with affected objects. Notifications are sent only if send is set.
 func (e *Log) Put(x notify.Event, send bool) {
 	level := x.Level
-	if x.Kind == sink.Health && x.Service != "" && x.State != "" && e.repeats.omits(&x) {
+	if x.Kind == notifyconf.Health && x.Service != "" && x.State != "" && e.repeats.omits(&x) {
 		level = slog.LevelDebug
 	}
 	e.log.Log(context.Background(), level, x.Text, "event", x.Kind)
@@ -75,9 +75,9 @@ func (e *Log) remember(x *notify.Event) {
 		e.warnings[x.Kind] = x.Time
 	}
 	switch key := [2]string{x.Service, x.Server}; {
-	case x.Kind == sink.Role:
+	case x.Kind == notifyconf.Role:
 		wakeup.Signal(e.roles)
-	case x.Kind != sink.Health || x.State == "":
+	case x.Kind != notifyconf.Health || x.State == "":
 	case x.Level < slog.LevelWarn:
 		delete(e.warned, key)
 	default:
@@ -114,15 +114,15 @@ func (e *Log) All() []api.Event { return e.stored.All() }
 
 // Drained adds an event for the progress of a drain.
 func (e *Log) Drained(d controller.DrainEvent) {
-	e.putServer(sink.Drain, d.Text, health.Event(d), true)
+	e.putServer(notifyconf.Drain, d.Text, health.Event(d), true)
 }
 
 // Health adds an event for a change of a real server's health or weight. The first result after the start
 // sends no notification if the server is up.
 func (e *Log) Health(h health.Event) {
-	kind := sink.Health
+	kind := notifyconf.Health
 	if h.Weight {
-		kind = sink.Weights
+		kind = notifyconf.Weights
 	}
 	send := h.Bad || !h.First
 	if e.excuse(&h) {
@@ -144,5 +144,5 @@ func (e *Log) Director(x director.Event) { e.Put(notify.Event(x), true) }
 
 // sinkProblem adds an event for a sink that loses events, or works again.
 func (e *Log) sinkProblem(level slog.Level, name, text string) {
-	e.Put(notify.Event{Level: level, Kind: sink.Notify, Sink: name, Text: text}, true)
+	e.Put(notify.Event{Level: level, Kind: notifyconf.Notify, Sink: name, Text: text}, true)
 }

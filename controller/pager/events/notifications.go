@@ -18,9 +18,9 @@ import (
 	"github.com/drover-lb/drover/controller/pager/incident"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Notifications sends events to the sinks of this director. Every director sees the events of services and real servers; only the one that is
@@ -58,7 +58,7 @@ func NewNotifications(f *spec.File, log *Log, o notify.Options) (*Notifications,
 }
 
 // SetSinks replaces the sinks.
-func (t *Notifications) SetSinks(list []sink.Sink) { t.notifier.Set(list) }
+func (t *Notifications) SetSinks(list []notifyconf.Sink) { t.notifier.Set(list) }
 
 // SetDirector sets the director that knows which groups of VIPs are active here. Until then all events are sent.
 func (t *Notifications) SetDirector(d *director.Director) { t.cluster.Store(d) }
@@ -96,7 +96,7 @@ func (t *Notifications) NewPager(log *slog.Logger) *incident.Pager {
 
 // IncidentSinks implements [incident.Sinks].
 func (t *Notifications) IncidentSinks() map[string]slog.Level {
-	return t.notifier.Subscribers(sink.Incident)
+	return t.notifier.Subscribers(notifyconf.Incident)
 }
 
 // SendIncident implements [incident.Sinks]. The log does not store the event, because it repeats others.
@@ -107,12 +107,12 @@ func (t *Notifications) SendIncident(name string, e notify.Event) {
 
 // RetainIncidents implements [incident.Sinks].
 func (t *Notifications) RetainIncidents(name string, keep func(*notify.Event) bool) {
-	t.notifier.Retain(name, func(e *notify.Event) bool { return e.Kind != sink.Incident || keep(e) })
+	t.notifier.Retain(name, func(e *notify.Event) bool { return e.Kind != notifyconf.Incident || keep(e) })
 }
 
 // accepted implements Accepted of [notify.Options].
 func (t *Notifications) accepted(name string, e *notify.Event) {
-	if e.Kind == sink.Incident {
+	if e.Kind == notifyconf.Incident {
 		t.pager.Load().Accepted(name, e)
 	}
 }
@@ -125,7 +125,7 @@ func (t *Notifications) outdated(ctx context.Context, e *notify.Event) (outdated
 	case !opened.IsZero(): // the director of the first group sends all incidents
 		outdated, known = d.ServedElsewhere(ctx, "", opened)
 		return outdated && t.pager.Load().Retract(e), known
-	case e.Kind == sink.Verdict, e.Kind == sink.Health:
+	case e.Kind == notifyconf.Verdict, e.Kind == notifyconf.Health:
 		return d.ServedElsewhere(ctx, e.Service, e.Time)
 	}
 	return false, true
@@ -143,7 +143,7 @@ func (t *Notifications) mustSend(ctx context.Context, e *notify.Event) bool {
 
 // seenByAll reports whether all directors see an event, and not only this one.
 func seenByAll(e *notify.Event) bool {
-	return e.Service != "" || e.Server != "" || e.Kind == sink.Gossip
+	return e.Service != "" || e.Server != "" || e.Kind == notifyconf.Gossip
 }
 
 // Sinks returns the state of the sinks.
@@ -153,8 +153,8 @@ func (t *Notifications) Sinks() []notify.Status { return t.notifier.Status() }
 func (t *Notifications) Test(ctx context.Context, x api.SinkTest) ([]api.SinkTested, error) {
 	now := time.Now()
 	list, err := t.notifier.Test(ctx, x.Sink, notify.Event{
-		ID: fmt.Sprintf("%s-%d-test-%d", t.name, t.start, now.UnixNano()), Time: now, Director: t.name, Cluster: t.label, Kind: sink.Test,
-		Text: "test event, requested by " + cmp.Or(plaintext.Clip(x.Who, replica.MaxWho), "somebody"),
+		ID: fmt.Sprintf("%s-%d-test-%d", t.name, t.start, now.UnixNano()), Time: now, Director: t.name, Cluster: t.label, Kind: notifyconf.Test,
+		Text: "test event, requested by " + cmp.Or(phrase.Clip(x.Who, replica.MaxWho), "somebody"),
 	})
 	if err != nil {
 		return nil, admin.Refuse(http.StatusNotFound, "%v", err)

@@ -24,7 +24,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -40,9 +40,9 @@ func TestSeenByAll(t *testing.T) {
 	ev.Health(health.Event{Service: "web", Server: "web1", Bad: true})
 	ev.Health(health.Event{Service: "web", Server: "web1", Weight: true})
 	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1"})
-	ev.Director(director.Event{Kind: sink.Health, Server: "web1", Text: "x"})
+	ev.Director(director.Event{Kind: notifyconf.Health, Server: "web1", Text: "x"})
 	ev.sinkProblem(slog.LevelError, "ops", "x")
-	for _, kind := range []string{sink.Role, sink.Tracker, sink.Conflict, sink.Gossip, sink.Spec, sink.Late} {
+	for _, kind := range []string{notifyconf.Role, notifyconf.Tracker, notifyconf.Conflict, notifyconf.Gossip, notifyconf.Spec, notifyconf.Late} {
 		ev.Add(slog.LevelInfo, kind, "x")
 	}
 	if want := "health weights drain health gossip"; strings.Join(got, " ") != want {
@@ -71,8 +71,8 @@ func newStandalone(t *testing.T) (ev *Log, sinks *Notifications, got chan map[st
 	if err != nil {
 		t.Fatal(err)
 	}
-	sinks.SetSinks([]sink.Sink{{Name: "ops", Events: sink.DefaultKinds(), Timeout: time.Minute, Webhook: &sink.Webhook{URL: srv.URL}},
-		{Name: "broken", Events: []string{sink.Role}, Timeout: time.Minute, Script: &sink.Script{Command: []string{"/none/such"}, User: "nobody"}}})
+	sinks.SetSinks([]notifyconf.Sink{{Name: "ops", Events: notifyconf.DefaultKinds(), Timeout: time.Minute, Webhook: &notifyconf.Webhook{URL: srv.URL}},
+		{Name: "broken", Events: []string{notifyconf.Role}, Timeout: time.Minute, Script: &notifyconf.Script{Command: []string{"/none/such"}, User: "nobody"}}})
 	t.Cleanup(srv.Close)
 	runtest.Start(t, sinks.Run)
 	return ev, sinks, got
@@ -122,7 +122,7 @@ func TestTestSinks(t *testing.T) {
 	if e := <-got; e["kind"] != "test" || e["text"] != "test event, requested by me@here" || e["level"] != "info" {
 		t.Errorf("%v", e)
 	}
-	ev.Add(slog.LevelInfo, sink.Role, "active")
+	ev.Add(slog.LevelInfo, notifyconf.Role, "active")
 	<-got
 	for { // the broken sink is tested concurrently
 		if l := sinks.Sinks(); l[1].Dropped == 1 && !l[1].Failing.IsZero() && l[0].Sent == 1 {
@@ -175,7 +175,7 @@ func TestKindsOfEvents(t *testing.T) {
 			if lit, ok := kindArgument(call).(*ast.BasicLit); ok {
 				kind, _ := strconv.Unquote(lit.Value)
 				seen[kind] = true
-				if !slices.Contains(sink.Kinds, kind) {
+				if !slices.Contains(notifyconf.Kinds, kind) {
 					t.Errorf("%s: the kind %q is not in sink.Kinds", path, kind)
 				}
 			}
@@ -185,8 +185,8 @@ func TestKindsOfEvents(t *testing.T) {
 	if len(seen) < 10 {
 		t.Errorf("found only %v", seen)
 	}
-	byConstant := []string{sink.Role, sink.Health, sink.Drain, sink.Weights, sink.Reload, sink.Notify, sink.Verdict, sink.RoleHook}
-	for _, k := range sink.Kinds {
+	byConstant := []string{notifyconf.Role, notifyconf.Health, notifyconf.Drain, notifyconf.Weights, notifyconf.Reload, notifyconf.Notify, notifyconf.Verdict, notifyconf.RoleHook}
+	for _, k := range notifyconf.Kinds {
 		if !seen[k] && !slices.Contains(byConstant, k) {
 			t.Errorf("no event has the kind %s", k)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -144,7 +144,7 @@ func (v *inventory) replacement(w *watch) outcome {
 	if c.Working < w.PoolSize {
 		return outcome{}
 	}
-	o := ended("%s was replaced: %s has %s again", w.Server, cmp.Or(w.Service, w.Pool), plaintext.Plural(c.Working, "working real server"))
+	o := ended("%s was replaced: %s has %s again", w.Server, cmp.Or(w.Service, w.Pool), phrase.Plural(c.Working, "working real server"))
 	o.replaced = true
 	return o
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -41,7 +41,7 @@ func describe(in *incident, members []*entry, explained map[*entry][]*entry) {
 	lead := list[0]
 	byCause := func(a, b api.Problem) int { return causeOrder(&a) - causeOrder(&b) }
 	slices.SortStableFunc(list[1:], byCause)
-	in.Title, in.Service, in.Server = cmp.Or(in.Title, plaintext.Line(lead.Text, maxSentence)), lead.Service, ""
+	in.Title, in.Service, in.Server = cmp.Or(in.Title, phrase.Line(lead.Text, maxSentence)), lead.Service, ""
 	if len(list) == 1 {
 		in.Server = lead.Server
 	}
@@ -60,7 +60,7 @@ func causeOrder(p *api.Problem) int {
 func sentences(list []api.Problem) string {
 	var out []string
 	for i := range list[:min(len(list), maxListed)] {
-		out = append(out, plaintext.Line(verdict.Sentence(&list[i]), maxSentence))
+		out = append(out, phrase.Line(verdict.Sentence(&list[i]), maxSentence))
 	}
 	if more := len(list) - maxListed; more > 0 {
 		out = append(out, fmt.Sprintf("and %d more", more))
@@ -71,7 +71,7 @@ func sentences(list []api.Problem) string {
 func fixes(list []api.Problem) string {
 	var out []string
 	for i := 0; i < len(list) && len(out) < maxFixes; i++ {
-		if fix := plaintext.Line(fixOf(&list[i]), maxSentence); fix != "" && !slices.Contains(out, fix) {
+		if fix := phrase.Line(fixOf(&list[i]), maxSentence); fix != "" && !slices.Contains(out, fix) {
 			out = append(out, fix)
 		}
 	}
@@ -87,7 +87,7 @@ func fixOf(p *api.Problem) string {
 
 // eventOf returns the latest message of an incident. Its Mark is a copy of the incident.
 func eventOf(in *incident, now time.Time) notify.Event {
-	e := notify.Event{Time: now, Kind: sink.Incident, Key: in.Key, Mark: *in}
+	e := notify.Event{Time: now, Kind: notifyconf.Incident, Key: in.Key, Mark: *in}
 	if !in.IsOpen() {
 		why := ""
 		if in.Outcome != "" {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
-	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -52,7 +52,7 @@ func newStore(dataDir string, log *slog.Logger) *store {
 
 // load returns the content of the file.
 func (s *store) load() gossip.Incidents {
-	text, err := plaintext.ReadFile(s.path, maxFile)
+	text, err := textfile.ReadFile(s.path, maxFile)
 	if err != nil {
 		text = []byte("[]")
 	}

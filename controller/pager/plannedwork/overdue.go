@@ -9,7 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -76,7 +76,7 @@ func (s *Stops) Restarts(now time.Time) (out []api.Problem) {
 			continue
 		}
 		out = append(out, problem.DaemonFault.New(problem.Details{Node: name, Subject: problem.ByRestarts, Text: name + " keeps restarting",
-			Cause: "it has started " + plaintext.Plural(maxStarts, "time") + " within 10 minutes",
+			Cause: "it has started " + phrase.Plural(maxStarts, "time") + " within 10 minutes",
 			Fix:   "find the reason with journalctl -u 'drover-*' on " + name}))
 	}
 	slices.SortFunc(out, problem.ByText)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/controller/director"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
@@ -15,7 +15,7 @@ import (
 func TestActiveRunsAgainAfterARepair(t *testing.T) {
 	f := newFixture(t)
 	f.setRole(director.RoleState{Active: true, Epoch: 1})
-	f.Set([]sink.Hook{f.hook("")})
+	f.Set([]notifyconf.Hook{f.hook("")})
 	await := func(want ...string) {
 		t.Helper()
 		polltest.Until(t, strings.Join(want, " "), func() bool {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/director"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -51,7 +51,7 @@ type Runner struct {
 	replaced chan struct{} // capacity 1
 
 	mu      sync.Mutex // guards what follows
-	hooks   []sink.Hook
+	hooks   []notifyconf.Hook
 	workers map[workerID]*worker // including retired ones whose program may still run
 }
 
@@ -63,7 +63,7 @@ func New(o Options) *Runner {
 }
 
 // Set replaces the hooks. A new or changed hook runs with the current role, once the program of its predecessor has ended.
-func (r *Runner) Set(hooks []sink.Hook) {
+func (r *Runner) Set(hooks []notifyconf.Hook) {
 	r.mu.Lock()
 	r.hooks = hooks
 	r.mu.Unlock()
@@ -89,7 +89,7 @@ func (r *Runner) Run(ctx context.Context) {
 func (r *Runner) startWorkers(ctx context.Context, all *sync.WaitGroup) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	wanted := make(map[workerID]*sink.Hook)
+	wanted := make(map[workerID]*notifyconf.Hook)
 	for i := range r.hooks {
 		for _, g := range r.o.Groups {
 			if h := &r.hooks[i]; len(h.Groups) == 0 || slices.Contains(h.Groups, g) {

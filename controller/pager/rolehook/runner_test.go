@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/director"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -79,13 +79,13 @@ func record(word, then string) []string {
 }
 
 // hook returns a hook for group a that records the role and the epoch.
-func (f *fixture) hook(then string) sink.Hook {
+func (f *fixture) hook(then string) notifyconf.Hook {
 	u, err := user.Current()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	argv := record("$DROVER_EVENT_STATE$DROVER_EVENT_EPOCH", then)
-	return sink.Hook{Name: "h", Groups: []string{"a"}, User: u.Username, Timeout: time.Minute, Active: argv, Standby: argv}
+	return notifyconf.Hook{Name: "h", Groups: []string{"a"}, User: u.Username, Timeout: time.Minute, Active: argv, Standby: argv}
 }
 
 func (f *fixture) calls() string {
@@ -115,7 +115,7 @@ func (f *fixture) release() { filetest.Write(f.t, filepath.Join(f.dir, "released
 
 func TestFailureIsReportedAndNotRetried(t *testing.T) {
 	f := newFixture(t)
-	f.Set([]sink.Hook{f.hook(`[ $DROVER_EVENT_STATE = standby ] || { echo no token; exit 3; }`)})
+	f.Set([]notifyconf.Hook{f.hook(`[ $DROVER_EVENT_STATE = standby ] || { echo no token; exit 3; }`)})
 	f.awaitCalls("standby0")
 	f.setRole(director.RoleState{Active: true, Epoch: 1})
 	polltest.Until(t, "the status has the error", func() bool { return f.Status()[0].Error == "exit status 3: no token" })
@@ -134,7 +134,7 @@ func TestNewerRoleReplacesWaitingOne(t *testing.T) {
 	} {
 		f := newFixture(t)
 		f.setRole(director.RoleState{Active: true, Epoch: 1})
-		f.Set([]sink.Hook{f.hook(blockUntilReleased)})
+		f.Set([]notifyconf.Hook{f.hook(blockUntilReleased)})
 		f.awaitCalls("active1")
 		f.setRole(director.RoleState{Epoch: 1})
 		f.setRole(director.RoleState{Active: true, Epoch: 3})
@@ -151,7 +151,7 @@ func TestNewVIPRepeatsActive(t *testing.T) {
 	h.Active = record("active $DROVER_EVENT_VIPS", "")
 	role := director.RoleState{Active: true, Epoch: 1, VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
 	f.setRole(role)
-	f.Set([]sink.Hook{h})
+	f.Set([]notifyconf.Hook{h})
 	f.awaitCalls("active 192.0.2.1")
 	role.VIPs = append(role.VIPs, netip.MustParseAddr("192.0.2.2"))
 	f.setRole(role)
@@ -163,7 +163,7 @@ func TestFaultAndStop(t *testing.T) {
 	f := newFixture(t)
 	h := f.hook("")
 	h.Fault, h.Stop = record("fault-$DROVER_EVENT_STATE", ""), record("stop", "")
-	f.Set([]sink.Hook{h})
+	f.Set([]notifyconf.Hook{h})
 	f.awaitCalls("standby0")
 	f.setRole(director.RoleState{Fault: true})
 	f.awaitCalls("standby0 fault-standby")
@@ -179,7 +179,7 @@ func TestNoStandbyIfTheVIPsStay(t *testing.T) {
 	f := newFixture(t)
 	f.keeps.Store(true)
 	f.setRole(director.RoleState{Active: true, Epoch: 1})
-	f.Set([]sink.Hook{f.hook("")})
+	f.Set([]notifyconf.Hook{f.hook("")})
 	f.awaitCalls("active1")
 	f.finish("active1")
 }
@@ -189,7 +189,7 @@ func TestEveryRepeatsTheCurrentRole(t *testing.T) {
 	h := f.hook("[ $(wc -l <calls) -gt 2 ]")
 	h.Every, h.Standby = time.Millisecond, nil
 	f.setRole(director.RoleState{Active: true, Epoch: 1})
-	f.Set([]sink.Hook{h})
+	f.Set([]notifyconf.Hook{h})
 	polltest.Until(t, "the hook was repeated", func() bool { return strings.Count(f.calls(), "active1") > 3 })
 	f.setRole(director.RoleState{Epoch: 1})
 	polltest.Until(t, "the hook is standby", func() bool { return f.Status()[0].Role == "standby" })
@@ -200,7 +200,7 @@ func TestTimeout(t *testing.T) {
 	f := newFixture(t)
 	h := f.hook("")
 	h.Timeout, h.Standby = 100*time.Millisecond, []string{"/bin/sleep", "1000"}
-	f.Set([]sink.Hook{h})
+	f.Set([]notifyconf.Hook{h})
 	polltest.Until(t, "the hook has failed", func() bool { s := f.Status(); return len(s) == 1 && s[0].Failures == 1 })
 	f.finish("", "role hook h failed for standby in group a: killed after the timeout of 100ms")
 }
@@ -209,16 +209,16 @@ func TestTimeout(t *testing.T) {
 func TestReload(t *testing.T) {
 	f := newFixture(t)
 	slow := f.hook(blockUntilReleased + "; echo done >>calls")
-	f.Set([]sink.Hook{slow})
+	f.Set([]notifyconf.Hook{slow})
 	f.awaitCalls("standby0")
 	changed, other := f.hook(""), f.hook("")
 	changed.Standby = record("changed", "")
 	other.Name, other.Groups, other.Standby = "other", []string{"b"}, record("other-$DROVER_EVENT_GROUP", "")
-	f.Set([]sink.Hook{changed, other})
+	f.Set([]notifyconf.Hook{changed, other})
 	f.awaitCalls("standby0 other-b")
 	f.release()
 	f.awaitCalls("standby0 other-b done changed")
-	f.Set([]sink.Hook{changed})
+	f.Set([]notifyconf.Hook{changed})
 	polltest.Until(t, "the other hook is removed", func() bool { return len(f.Status()) == 1 })
 	f.finish("standby0 other-b done changed")
 }
@@ -228,7 +228,7 @@ func TestRunsAsItsUser(t *testing.T) {
 		t.Skip("needs root to become another user")
 	}
 	f := newFixture(t)
-	f.Set([]sink.Hook{{Name: "h", User: "nobody", Timeout: time.Minute, Standby: []string{"/bin/sh", "-c", "id -un; exit 1"}}})
+	f.Set([]notifyconf.Hook{{Name: "h", User: "nobody", Timeout: time.Minute, Standby: []string{"/bin/sh", "-c", "id -un; exit 1"}}})
 	polltest.Until(t, "the hook has run for both groups", func() bool {
 		s := f.Status()
 		return len(s) == 2 && s[0].Error == "exit status 1: nobody" && s[1].Error == s[0].Error

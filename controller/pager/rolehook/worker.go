@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/director"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/host/program"
 )
 
@@ -50,7 +50,7 @@ type call struct {
 // worker runs one hook for one group, one program at a time.
 type worker struct {
 	o      *Options
-	hook   *sink.Hook
+	hook   *notifyconf.Hook
 	group  string
 	life   context.Context // ends at the shutdown, or when the hook is changed or removed
 	retire context.CancelCauseFunc
@@ -63,7 +63,7 @@ type worker struct {
 	status Status
 }
 
-func newWorker(ctx context.Context, o *Options, h *sink.Hook, group string) *worker {
+func newWorker(ctx context.Context, o *Options, h *notifyconf.Hook, group string) *worker {
 	w := &worker{o: o, hook: h, group: group, done: make(chan struct{}), status: Status{Name: h.Name, Group: group}}
 	w.life, w.retire = context.WithCancelCause(ctx)
 	return w
@@ -205,7 +205,7 @@ func (w *worker) environment(c call, s director.RoleState) []string {
 	}
 	return append(slices.Clone(w.o.Environment),
 		"DROVER_EVENT_VIPS="+vipList(s),
-		"DROVER_EVENT_KIND="+sink.Role,
+		"DROVER_EVENT_KIND="+notifyconf.Role,
 		"DROVER_EVENT_GROUP="+w.group,
 		"DROVER_EVENT_STATE="+string(state),
 		"DROVER_EVENT_EPOCH="+strconv.FormatUint(c.epoch, 10),

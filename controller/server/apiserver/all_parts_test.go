@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
@@ -22,7 +22,7 @@ func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *
 	hooks := rolehook.New(rolehook.Options{
 		Groups: s.director.Settings.Groups, Await: s.director.AwaitRole,
 		Stopping: func() bool { return t.Context().Err() != nil }, KeepsVIPs: func() bool { return false },
-		Report: func(level slog.Level, _, text string) { s.AddEvent(level, sink.RoleHook, text) },
+		Report: func(level slog.Level, _, text string) { s.AddEvent(level, notifyconf.RoleHook, text) },
 	})
 	hooks.Set(s.director.Specification.Own().RoleHooks)
 	s.Notifications.SetHooks(hooks)

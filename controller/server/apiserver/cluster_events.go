@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/server/siteview"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const eventsCall = gossip.Call[gossip.EventsRequest, []api.Event](gossip.KindEvents)
@@ -56,7 +56,7 @@ func (s *Server) clusterEvents(ctx context.Context, after map[string]uint64) *ap
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				out.Missing[name] = plaintext.Cause(err)
+				out.Missing[name] = phrase.Cause(err)
 			}
 			next[name] = after[name]
 			for i := range list {

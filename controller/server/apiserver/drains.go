@@ -22,9 +22,9 @@ import (
 	"github.com/drover-lb/drover/controller/server/siteview"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 const (
@@ -96,14 +96,14 @@ func (s *Server) recordForwarded(q *admin.Drain, out *admin.Changed) {
 	}
 	text := fmt.Sprintf("version %s: %s has %s %s", out.Version, q.Who, verb, cmp.Or(strings.Join(out.Servers, ", "), q.Server))
 	if q.What != "" {
-		text += fmt.Sprintf(", with the message %q", plaintext.Line(q.What, replica.MaxWhat))
+		text += fmt.Sprintf(", with the message %q", phrase.Line(q.What, replica.MaxWhat))
 	}
-	s.events.Put(notify.Event{Level: slog.LevelInfo, Kind: sink.Drain, Server: q.Server, Text: plaintext.Line(text, maxEventText)}, false)
+	s.events.Put(notify.Event{Level: slog.LevelInfo, Kind: notifyconf.Drain, Server: q.Server, Text: phrase.Line(text, maxEventText)}, false)
 }
 
 // drainAtEarlierRelease edits the specification here, because the active director cannot. It starts again after a conflict.
 func (s *Server) drainAtEarlierRelease(ctx context.Context, ch admin.Change, order json.RawMessage) (out *admin.Changed, err error) {
-	ch.Who, ch.What = plaintext.Line(ch.Who, replica.MaxWho), plaintext.Line(ch.What, replica.MaxWhat)
+	ch.Who, ch.What = phrase.Line(ch.Who, replica.MaxWho), phrase.Line(ch.What, replica.MaxWhat)
 	submit := func() (conflict bool) {
 		edited := ch
 		edited.IfVersion = "" // the condition must be the version that is edited, and this director may lag behind

@@ -12,9 +12,9 @@ import (
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // maxReason limits the reason of a handover in events, in bytes.
@@ -66,11 +66,11 @@ func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluste
 		h.Why, h.By, _ = strings.Cut(h.Why, ", by ")
 	}
 	if by := process.Caller(ctx, h.By); by != "" {
-		h.Why = plaintext.Line(h.Why, maxReason) + ", by " + by
+		h.Why = phrase.Line(h.Why, maxReason) + ", by " + by
 	}
 	if u := access.FromContext(ctx); u != nil {
 		h.Forwarded = false
-		s.AddEvent(slog.LevelInfo, sink.Handover, fmt.Sprintf("%s requests a handover over the API", u))
+		s.AddEvent(slog.LevelInfo, notifyconf.Handover, fmt.Sprintf("%s requests a handover over the API", u))
 	}
 	reversals := s.Reversals(h)
 	if err := s.Handover(ctx, h); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -71,7 +71,7 @@ func RejectUsedAddresses(ctx context.Context, old, next *spec.File, path string)
 	used := AddressesInUse(ctx, claims)
 	for _, c := range claims {
 		if who := used[c.Addr]; who != "" {
-			text, err := plaintext.ReadFile(path, conf.MaxFileSize)
+			text, err := textfile.ReadFile(path, conf.MaxFileSize)
 			if err != nil {
 				return err
 			}

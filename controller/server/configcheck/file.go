@@ -19,7 +19,7 @@ import (
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/notify"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // DataDir is the directory of the replicated specification, which a director that has left its cluster may still serve; "" for none.
@@ -102,8 +102,8 @@ func Describe(path string) (summary string, warnings conf.Errors, err error) {
 		return fmt.Sprintf("%s: valid: a director of a cluster; VIPs and services are replicated", path), f.Warnings, nil
 	}
 	return fmt.Sprintf("%s: valid: %s, %s, %s", path,
-		plaintext.Plural(len(f.Spec.VIPs), "VIP"), plaintext.Plural(len(f.Spec.Services), "service"),
-		plaintext.Plural(n, "real server")), f.Warnings, nil
+		phrase.Plural(len(f.Spec.VIPs), "VIP"), phrase.Plural(len(f.Spec.Services), "service"),
+		phrase.Plural(n, "real server")), f.Warnings, nil
 }
 
 // Check validates a file and prints the errors and warnings, one per line, like a compiler.

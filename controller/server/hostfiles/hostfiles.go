@@ -19,7 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/server/digests"
 	"github.com/drover-lb/drover/controller/server/sourcereport"
 	"github.com/drover-lb/drover/internal/access"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -45,7 +45,7 @@ func New(d *director.Director, probeLoad func() health.ProbeLoad, ev *events.Log
 		if p.Notice {
 			level = slog.LevelWarn
 		}
-		ev.Add(level, sink.Reload, "%s", p.Text)
+		ev.Add(level, notifyconf.Reload, "%s", p.Text)
 	}
 	return s
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/conf/sink"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // changeRequest is a change requested on the page.
@@ -106,7 +106,7 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 		return nil, admin.Refuse(http.StatusNotFound, "there is no director %q", w.Node)
 	}
 	if !w.DryRun {
-		p.director.AddEvent(slog.LevelInfo, sink.Handover, fmt.Sprintf("%s promotes %s on the page", who, w.Node))
+		p.director.AddEvent(slog.LevelInfo, notifyconf.Handover, fmt.Sprintf("%s promotes %s on the page", who, w.Node))
 		if err := p.director.Handover(ctx, api.Handover{To: w.Node, Why: who + ", on the page"}); err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 			continue
 		}
 		out.Effects = append(out.Effects, fmt.Sprintf("%s moves from %s to %s within a second.",
-			cmp.Or(plaintext.List(g.VIPs, 8), "Group "+g.Name), cmp.Or(g.Active, "nobody"), w.Node))
+			cmp.Or(phrase.List(g.VIPs, 8), "Group "+g.Name), cmp.Or(g.Active, "nobody"), w.Node))
 		if best := cmp.Or(g.Successors...); best != "" && best != w.Node {
 			out.Effects = append(out.Effects, fmt.Sprintf("The preferred successor for group %s is %s.", g.Name, best))
 		}

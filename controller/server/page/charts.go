@@ -10,11 +10,11 @@ import (
 	"github.com/drover-lb/drover/api/web/trends"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/siteview"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 // markedKinds are the events shown in the charts: failovers, drains and changes by operators.
-var markedKinds = []string{sink.Role, sink.Drain, sink.Spec, sink.Handover, sink.Maintenance}
+var markedKinds = []string{notifyconf.Role, notifyconf.Drain, notifyconf.Spec, notifyconf.Handover, notifyconf.Maintenance}
 
 // charts describes the charts of a director's page. Every director records them for the whole cluster, so that they do not end with
 // a failover.

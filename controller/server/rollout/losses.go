@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/health/outcome"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -77,7 +77,7 @@ func (r *Rollout) objections(ctx context.Context, v *verification, targets []*ta
 	out := []string{r.checkClosing(ctx, v.closed), ending}
 	if len(hosts) > 0 {
 		slices.Sort(hosts)
-		out = append(out, "clients of "+plaintext.List(slices.Compact(hosts), maxNamed)+" would no longer get a certificate for that name")
+		out = append(out, "clients of "+phrase.List(slices.Compact(hosts), maxNamed)+" would no longer get a certificate for that name")
 	}
 	return slices.DeleteFunc(out, func(text string) bool { return text == "" }), err
 }
@@ -119,7 +119,7 @@ func (r *Rollout) checkEnding(ctx context.Context, losses []loss.Loss) (string, 
 			if l.Kind == loss.Service {
 				fix = "keep the ports of that service, and add another service for further ones"
 			}
-			return fmt.Sprintf("it would end %s, because %s %s; %s", plaintext.Plural(int(now.ended(l)), "established connection"), l.Subject,
+			return fmt.Sprintf("it would end %s, because %s %s; %s", phrase.Plural(int(now.ended(l)), "established connection"), l.Subject,
 				l.Text, fix), nil
 		}
 	}
@@ -198,7 +198,7 @@ func (r *Rollout) checkClosing(ctx context.Context, list []closure) string {
 	}
 	if len(used) > 0 {
 		return fmt.Sprintf("clients are using %s, or did within the last minute, and would no longer be served",
-			plaintext.List(slices.Sorted(maps.Keys(used)), maxNamed))
+			phrase.List(slices.Sorted(maps.Keys(used)), maxNamed))
 	}
 	return doubt
 }

@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/api/spec/worktime"
+	"github.com/drover-lb/drover/api/spec/timelimit"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -126,7 +126,7 @@ func (r *Rollout) ask(ctx context.Context, targets []*target) []*target {
 	for _, t := range targets {
 		vips = max(vips, len(t.added))
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout+worktime.ForVIPs(vips))
+	ctx, cancel := context.WithTimeout(ctx, askTimeout+timelimit.ForVIPs(vips))
 	defer cancel()
 	var group errgroup.Group
 	group.SetLimit(maxAsking)
@@ -148,7 +148,7 @@ func (r *Rollout) askOne(ctx context.Context, t *target) {
 	case err != nil:
 		t.State, t.Reason = admin.NodeUnknown, "it does not respond"
 	case out.Error != "":
-		t.State, t.Reason, t.Private, t.RejectsPresent = admin.NodeRejects, plaintext.Line(out.Error, maxReason), out.Private, out.RejectsPresent
+		t.State, t.Reason, t.Private, t.RejectsPresent = admin.NodeRejects, phrase.Line(out.Error, maxReason), out.Private, out.RejectsPresent
 	case out.Follows:
 		t.State, t.uncovered = admin.NodeAccepts, out.Uncovered
 	}
@@ -217,7 +217,7 @@ func (r *Rollout) observe(t *target, record *cluster.Record, v replica.Version) 
 		return false
 	default: // after a rejected preview, an agent may just lack the VIP
 		if rejection != "" {
-			t.State, t.Reason = admin.NodeRejects, plaintext.Line(rejection, maxReason)
+			t.State, t.Reason = admin.NodeRejects, phrase.Line(rejection, maxReason)
 		}
 		if t.rejectingSince.IsZero() && rejection != "" {
 			t.rejectingSince = time.Now()

@@ -18,7 +18,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // applyTimeout is when a change stops waiting for nodes. Commands of earlier releases wait 15 s for the response.
@@ -187,7 +187,7 @@ func describe(nodes []admin.Node) (lines []string) {
 		if p.State == admin.NodeRejects {
 			verb = "rejected by"
 		}
-		lines = append(lines, fmt.Sprintf("%s %s %s: %s", verb, p.Kind, plaintext.List(names[p], maxNamed), p.Reason))
+		lines = append(lines, fmt.Sprintf("%s %s %s: %s", verb, p.Kind, phrase.List(names[p], maxNamed), p.Reason))
 	}
 	if len(problems) > maxLines {
 		lines = append(lines, fmt.Sprintf("%d more problems of nodes", len(problems)-maxLines))

@@ -19,7 +19,7 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/history"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -255,7 +255,7 @@ func (r *Rollout) conclude(v *verification) admin.Verification {
 	}
 	if len(list) > 0 {
 		out.NotObserved = slices.Compact(list)
-		out.Text += "; not observed: " + plaintext.List(out.NotObserved, maxEvidence)
+		out.Text += "; not observed: " + phrase.List(out.NotObserved, maxEvidence)
 	}
 	if err := lineage.CheckInEffect(v.version); err != nil {
 		out.Outcome, out.Text = admin.Superseded, fmt.Sprintf("version %v is not verified, because it was replaced: %v", v.version, err)

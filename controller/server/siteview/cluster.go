@@ -9,14 +9,14 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/api/spec/worktime"
+	"github.com/drover-lb/drover/api/spec/timelimit"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -116,7 +116,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 			if g.Active != "" && len(g.VIPs) > 0 && len(why) > 0 && !awaitsPromotion(out.Members, name) {
 				out.Problems = append(out.Problems, problem.Remark.Newf(
 					"if %s failed now, %s would be down, because no other director could take over: %s",
-					g.Active, plaintext.List(g.VIPs, 8), strings.Join(why, ", ")))
+					g.Active, phrase.List(g.VIPs, 8), strings.Join(why, ", ")))
 			}
 		}
 		out.Groups = append(out.Groups, g)
@@ -152,7 +152,7 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 		}
 	}
 	if err := s.director.Specification.Known(ctx); err != nil {
-		c.SpecUnknown = plaintext.Cause(err)
+		c.SpecUnknown = phrase.Cause(err)
 	}
 	for vip, why := range s.director.Withheld() {
 		if c.Withheld == nil {
@@ -283,7 +283,7 @@ func removeFormerHolders(members []api.Member, groups []api.Group) {
 
 // isMoving returns [api.Group].Moving for a site with that many VIPs.
 func isMoving(st *election.Status, vips int, now time.Duration) bool {
-	return st.Role != election.Standby && now-st.Since < api.MoveTime+worktime.ForVIPs(vips)
+	return st.Role != election.Standby && now-st.Since < api.MoveTime+timelimit.ForVIPs(vips)
 }
 
 // groupOf returns the state of a group according to the election. why and since describe this director's role.

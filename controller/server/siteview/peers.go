@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // PeerTimeout limits the wait for the kernel state of another director.
@@ -57,7 +57,7 @@ func AskTables[T any](ctx context.Context, s *Reader, peers []string,
 				if missing == nil {
 					missing = make(map[string]string)
 				}
-				missing[peer] = plaintext.Cause(err)
+				missing[peer] = phrase.Cause(err)
 				return
 			}
 			got[peer] = t

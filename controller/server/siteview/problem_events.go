@@ -11,9 +11,9 @@ import (
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/pager/events"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -41,7 +41,7 @@ func (c *changes) events(v *api.Verdict, cluster *api.Cluster) (out []notify.Eve
 	if len(news)+len(ended) == 0 && !c.stateChanged {
 		return out
 	}
-	e := notify.Event{Kind: sink.Verdict, State: c.state, Level: levelOf(c.begun), Text: "the site is " + verdict.Text(v)}
+	e := notify.Event{Kind: notifyconf.Verdict, State: c.state, Level: levelOf(c.begun), Text: "the site is " + verdict.Text(v)}
 	if c.state != v.State {
 		e.Text = "the site is " + c.state + " at times"
 	}
@@ -67,9 +67,9 @@ func (c *changes) events(v *api.Verdict, cluster *api.Cluster) (out []notify.Eve
 func certificateEvent(list []api.Problem, c *api.Cluster) notify.Event {
 	slices.SortFunc(list, problem.ByText)
 	problem.Sort(list)
-	e := notify.Event{Kind: sink.Health, Server: list[0].Node, Level: levelOf(list), Text: listProblems(list, maxExplained)}
+	e := notify.Event{Kind: notifyconf.Health, Server: list[0].Node, Level: levelOf(list), Text: listProblems(list, maxExplained)}
 	if isDirector(c, e.Server) {
-		e.Kind, e.Server = sink.Reload, ""
+		e.Kind, e.Server = notifyconf.Reload, ""
 		if list[0].Is(problem.CertificateExpired) {
 			e.Level = slog.LevelError
 		}
@@ -107,7 +107,7 @@ func listProblems(list []api.Problem, explained int) string {
 		if i < explained {
 			text = verdict.Sentence(&list[i])
 		}
-		b.WriteString(plaintext.Line(text, maxSentence) + "; ")
+		b.WriteString(phrase.Line(text, maxSentence) + "; ")
 	}
 	return strings.TrimSuffix(b.String(), "; ")
 }
@@ -146,9 +146,9 @@ func hasOwnEvent(p *api.Problem, c *api.Cluster, log *events.Log) bool {
 	case p.Is(problem.StandbyUnavailable):
 		return hasFault(memberOf(c, p.Node))
 	case p.Is(problem.VIPClaimed): // those of real servers are found by echoes, which have no events
-		return p.Server == "" && recent(sink.Conflict)
+		return p.Server == "" && recent(notifyconf.Conflict)
 	case p.Is(problem.NameConflict):
-		return recent(sink.Gossip)
+		return recent(notifyconf.Gossip)
 	case p.Is(problem.Routing):
 		return p.Subject != problem.OfTable
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/exposition"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/api/spec/worktime"
+	"github.com/drover-lb/drover/api/spec/timelimit"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/ipvs"
@@ -57,7 +57,7 @@ var (
 // workTime returns the extension of time limits for the size of the specification.
 func (s *Reader) workTime() time.Duration {
 	applied, _ := s.director.Controller.Paths()
-	return worktime.ForSpec(applied)
+	return timelimit.ForSpec(applied)
 }
 
 // collectMetrics adds the metrics that need the list of all services.

@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -34,7 +34,7 @@ type takeovers struct {
 // events returns one warning for the unplanned takeovers since the last call. It lists the open problems, because the queued notifications
 // of the previous director may be lost.
 func (t *takeovers) events(c *api.Cluster, v *api.Verdict, now time.Time) []notify.Event {
-	e := notify.Event{Kind: sink.Role, Level: slog.LevelWarn, State: election.Active.String()}
+	e := notify.Event{Kind: notifyconf.Role, Level: slog.LevelWarn, State: election.Active.String()}
 	var taken []string
 	t.pending = false
 	for i := range c.Groups {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -77,11 +77,11 @@ func (t *Tracker) Record(name string, r *admin.SourceReport, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.source(name)
-	s.last, s.expected, s.program, s.problem = now, now, plaintext.Line(r.Program, maxOrigin), plaintext.Line(r.Problem, maxText)
+	s.last, s.expected, s.program, s.problem = now, now, phrase.Line(r.Program, maxOrigin), phrase.Line(r.Problem, maxText)
 	if r.Settings == "" {
 		return
 	}
-	w := writer{sum: sum(r.Settings), origin: plaintext.Line(r.Settings, maxOrigin), first: now, last: now}
+	w := writer{sum: sum(r.Settings), origin: phrase.Line(r.Settings, maxOrigin), first: now, last: now}
 	s.writers = slices.DeleteFunc(s.writers, func(old writer) bool {
 		replaced := now.Sub(old.last) > quiet
 		if old.sum == w.sum && !replaced {

@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/conf/sink"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -64,7 +64,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		if text := fmt.Sprint(err); err != nil && ctx.Err() == nil && text != failed {
 			failed = text
-			k.events.Add(slog.LevelError, sink.Timeouts, "failed to set the timeouts of connections: %v", err)
+			k.events.Add(slog.LevelError, notifyconf.Timeouts, "failed to set the timeouts of connections: %v", err)
 		} else if err == nil {
 			failed = ""
 		}
@@ -101,7 +101,7 @@ func (k *Keeper) apply(ctx context.Context) error {
 	if err := k.kernel.SetTimeouts(ctx, want); err != nil {
 		return err
 	}
-	k.events.Add(slog.LevelInfo, sink.Timeouts, "timeouts of connections set as specified: %s", spec.FormatTimeouts(wanted))
+	k.events.Add(slog.LevelInfo, notifyconf.Timeouts, "timeouts of connections set as specified: %s", spec.FormatTimeouts(wanted))
 	return nil
 }
 

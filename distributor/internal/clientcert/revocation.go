@@ -13,7 +13,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // maxRevocationFile is the size limit for a file of revocation lists: about a million entries.
@@ -35,7 +36,7 @@ type revocationList struct {
 // ReadRevocations reads certificate revocation lists: any number in PEM or DER format. It trusts the file as it does the one with the
 // authorities, and checks no signatures.
 func ReadRevocations(path string, authorities []*x509.Certificate) (Revocations, error) {
-	b, err := plaintext.ReadFile(path, maxRevocationFile)
+	b, err := textfile.ReadFile(path, maxRevocationFile)
 	if err != nil {
 		return Revocations{}, err
 	}
@@ -59,7 +60,7 @@ var notComment = regexp.MustCompile(`(?m)[\x00-\x08]|--(BEGIN|END)|^\s*[A-Za-z0-
 
 // toDER concatenates the DER values and the content of the PEM blocks in a file. It omits only comments.
 func toDER(file []byte) (der []byte, err error) {
-	b, _ := plaintext.Decode(file)
+	b, _ := textfile.Decode(file)
 	// Data that was appended to UTF-16 in another encoding becomes arbitrary ideographs.
 	if len(b) > 0 && file[0] >= 0xfe && bytes.ContainsFunc(b, func(r rune) bool { return unicode.Is(unicode.Han, r) }) {
 		return nil, errors.New("only a part of the file is UTF-16")
@@ -75,7 +76,7 @@ func toDER(file []byte) (der []byte, err error) {
 		_, rest, _ := bytes.Cut(b, []byte("-----END "))
 		_, rest, _ = bytes.Cut(rest, []byte("-----"))
 		text := b[min(len(comment), len(b)-len(rest)) : len(b)-len(rest)]
-		block, _ := pem.Decode(plaintext.DecodePEM(text))
+		block, _ := pem.Decode(certfile.DecodePEM(text))
 		if notComment.Match(comment) || found && (block == nil || bytes.Count(text, []byte("--BEGIN")) > 1) {
 			return nil, fmt.Errorf("entry %d is damaged", n)
 		}

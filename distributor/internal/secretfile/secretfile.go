@@ -16,7 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // Kinds of secret files.
@@ -65,7 +65,7 @@ func (s Set) Kind(file fs.FileInfo, content []byte) string {
 	if isDER(content) {
 		return privateKey
 	}
-	decoded, _ := plaintext.Decode(content)
+	decoded, _ := textfile.Decode(content)
 	switch text := string(decoded); {
 	case hasPrivateKey(text):
 		return privateKey

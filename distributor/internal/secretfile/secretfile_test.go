@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 func kindOf(t *testing.T, s Set, path string) string {
-	b, file, err := plaintext.ReadFileInfo(path, plaintext.MaxFile)
+	b, file, err := textfile.ReadFileInfo(path, textfile.MaxFile)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,14 +10,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
-	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/urfave/cli/v2"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // unresolvedNames returns a warning for each host name of a real server that cannot be resolved.
@@ -99,8 +100,8 @@ func Check(path string, stdout, stderr io.Writer) error {
 	for _, text := range slices.Concat(badFiles(f, files...), unresolvedNames(f), socketWarnings(f), proxy.CertificateWarnings(f, time.Now())) {
 		fmt.Fprintln(stderr, "warning:", text)
 	}
-	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, plaintext.Plural(len(f.Listeners), "listener"),
-		plaintext.Plural(len(f.Pools), "pool"), plaintext.Plural(len(f.Routes), "route"))
+	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, phrase.Plural(len(f.Listeners), "listener"),
+		phrase.Plural(len(f.Pools), "pool"), phrase.Plural(len(f.Routes), "route"))
 	return nil
 }
 

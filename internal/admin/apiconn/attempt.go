@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // maxListing replaces [MaxBody] for the responses that have up to a kilobyte for each real server of each service.
@@ -147,7 +147,7 @@ func (c *Conn) exchange(req *http.Request, e *endpoint, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(b, out); err != nil {
-		return fmt.Errorf("invalid response of %s: %w", e.where, plaintext.RequestError(err))
+		return fmt.Errorf("invalid response of %s: %w", e.where, phrase.RequestError(err))
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (c *Conn) noResponse(ctx context.Context, e *endpoint, what string, err err
 			err = call.Err
 		}
 	}
-	err = fmt.Errorf("%s %s at %s: %w", what, c.daemon, e.where, plaintext.RequestError(err))
+	err = fmt.Errorf("%s %s at %s: %w", what, c.daemon, e.where, phrase.RequestError(err))
 	return &NoResponseError{Err: err, Where: e.where, Daemon: c.daemon}
 }
 

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/drover-lb/drover/internal/certfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // Credentials identify a client and its directors. Regular files with a token or a client certificate are read again for each request or
@@ -69,11 +69,11 @@ func (c *Credentials) load() (*tls.Config, error) {
 func (c *Credentials) token() (string, error) {
 	text := c.Token
 	if c.TokenFile != "" {
-		b, err := plaintext.ReadArgument(c.TokenFile, plaintext.MaxFile)
+		b, err := textfile.ReadArgument(c.TokenFile, textfile.MaxFile)
 		if err != nil {
 			return "", fmt.Errorf("failed to read the token: %w", err)
 		}
-		b, _ = plaintext.Decode(b) // its error would quote a byte of the token
+		b, _ = textfile.Decode(b) // its error would quote a byte of the token
 		text = string(b)
 	}
 	text = strings.TrimSpace(text)
@@ -96,8 +96,8 @@ func (c *Credentials) certificate() (*tls.Certificate, error) {
 
 // readPEM reads certificates or a key from a file or a pipe.
 func readPEM(path string) ([]byte, error) {
-	b, err := plaintext.ReadArgument(path, plaintext.MaxFile)
-	return plaintext.DecodePEM(b), err
+	b, err := textfile.ReadArgument(path, textfile.MaxFile)
+	return certfile.DecodePEM(b), err
 }
 
 func isRegular(path string) bool {

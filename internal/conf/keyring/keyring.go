@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/host/atomicfile"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -79,7 +79,7 @@ func CheckAll(keys [][]byte) error {
 // those that start with # are ignored. A file that is readable by users other than its owner and group is
 // rejected.
 func ReadFile(path string) ([][]byte, error) {
-	content, err := plaintext.ReadSecret(path, maxFile)
+	content, err := textfile.ReadSecret(path, maxFile)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the key file: %w", err)
 	}
@@ -94,7 +94,7 @@ func parseFile(content []byte) (keys [][]byte, err error) {
 	if len(content) > maxFile {
 		return nil, fmt.Errorf("exceeds %d bytes", maxFile)
 	}
-	if content, err = plaintext.Decode(content); err != nil {
+	if content, err = textfile.Decode(content); err != nil {
 		return nil, err
 	}
 	n := 0

@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 func TestNewLogger(t *testing.T) {
@@ -262,7 +262,7 @@ func TestWatchWaitsForTheWriter(t *testing.T) {
 	calls := watching(t, path, SignatureOf(path))
 	f, err := os.Create(path)
 	must(t, err)
-	if !plaintext.BeingWritten(path) {
+	if !textfile.BeingWritten(path) {
 		t.Skip("the file system of the test has no leases")
 	}
 	for range 3 {

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 
 	"github.com/drover-lb/drover/internal/host/hostaddr"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // ProgramProblem returns why a program cannot run on this host; "" if it can.
@@ -31,9 +31,9 @@ func FileProblem(path string, secret bool) string {
 	if path == "" {
 		return ""
 	}
-	_, err := plaintext.ReadFile(path, plaintext.MaxFile)
+	_, err := textfile.ReadFile(path, textfile.MaxFile)
 	if err == nil && secret {
-		err = plaintext.CheckSecret(path)
+		err = textfile.CheckSecret(path)
 	}
 	if err != nil {
 		return err.Error()

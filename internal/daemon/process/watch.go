@@ -11,7 +11,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 const (
@@ -112,7 +112,7 @@ func Watch(ctx context.Context, path string, log *slog.Logger, changed func(), s
 		if now == (Signature{}) || now == before {
 			continue
 		}
-		if plaintext.BeingWritten(path) {
+		if textfile.BeingWritten(path) {
 			if writer.IsZero() {
 				writer = time.Now()
 			} else if !logged && time.Since(writer) > watchWriter {

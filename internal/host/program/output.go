@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // pipeSize is the default capacity of a pipe; see pipe(7).
@@ -60,5 +60,5 @@ func (f *firstLine) Write(p []byte) (int, error) {
 
 func (f *firstLine) String() string {
 	line, _, _ := bytes.Cut(bytes.TrimSpace(f.b), []byte("\n"))
-	return strings.TrimSpace(plaintext.Line(string(line), MaxWords))
+	return strings.TrimSpace(phrase.Line(string(line), MaxWords))
 }

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 
 	"github.com/drover-lb/drover/internal/conf/kubeconf"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // DefaultPath is the only file that may be missing, because every key has a default.
@@ -28,7 +28,7 @@ type Config struct {
 
 // Load reads a file. Relative paths in it refer to its directory.
 func Load(path string) (*Config, error) {
-	text, err := plaintext.ReadArgument(path, plaintext.MaxFile)
+	text, err := textfile.ReadArgument(path, textfile.MaxFile)
 	if err != nil && (path != DefaultPath || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/cli/importer/keepalived"
 	"github.com/drover-lb/drover/cli/importer/ldirectord"
 	"github.com/drover-lb/drover/cli/importer/nginx"
-	"github.com/drover-lb/drover/cli/importer/site"
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
@@ -120,7 +120,7 @@ func parse[T any](parser func(name string, content []byte) (T, error)) func(stri
 	}
 }
 
-func importSite(read func(string) (*site.Site, error)) func(string) error {
+func importSite(read func(string) (*proxymodel.Site, error)) func(string) error {
 	return func(path string) error {
 		s, err := read(path)
 		if err != nil {

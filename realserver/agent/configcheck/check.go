@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/load"
 )
@@ -111,7 +111,7 @@ func Check(path string, stdout, stderr io.Writer) error {
 	for _, text := range MissingOnHost(cfg) {
 		fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
 	}
-	has := plaintext.Plural(len(cfg.VIPs), "VIP") + " on " + cfg.Device
+	has := phrase.Plural(len(cfg.VIPs), "VIP") + " on " + cfg.Device
 	switch {
 	case len(cfg.Pools) > 1:
 		has = "a member of the pools " + strings.Join(cfg.Pools, ", ") + "; its VIPs come from the directors"

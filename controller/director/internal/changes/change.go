@@ -18,7 +18,7 @@ import (
 	"github.com/drover-lb/drover/controller/director/internal/reroute"
 	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // ErrNotReplicated is the reason why a change is rejected if each director has VIPs and services in its own file.
@@ -45,7 +45,7 @@ func (s *Sequencer) Submit(ctx context.Context, source string, c admin.Change, r
 		c.IfVersion = admin.NoVersion
 	}
 	// An active director of an earlier release rejects texts of several lines.
-	c.Who, c.What = plaintext.Line(c.Who, replica.MaxWho), plaintext.Line(c.What, replica.MaxWhat)
+	c.Who, c.What = phrase.Line(c.Who, replica.MaxWho), phrase.Line(c.What, replica.MaxWhat)
 	out, err := s.change(ctx, request{Change: c, Rollback: rollback, From: s.o.Settings.Name, Source: source})
 	if err == nil || errors.Is(err, ErrNotReplicated) {
 		return out, err
