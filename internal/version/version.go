@@ -9,9 +9,9 @@ import (
 )
 
 // Release is the first version in CHANGELOG.md: the next release, or this one at its tag.
-const Release = "0.10.0"
+const Release = "0.11.0"
 
-// Version is the version of this build: "0.10.0" for a release, and "0.10.0-" with the first 12 digits of the commit between releases.
+// Version is the version of this build: "0.11.0" for a release, and "0.11.0-" with the first 12 digits of the commit between releases.
 // "+dirty" follows if files differed from the commit. The linker sets it (see the Makefile), or Go records it, as with `go install`.
 var Version string
 
