@@ -23,7 +23,5 @@ linters:
         text: '\.Close` is not checked'
 
 issues:
-  # Older code is improved when it is changed, not in passes of its own.
-  new-from-rev: e03c844c
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -1,8 +1,8 @@
-// Command newcode applies a rule of style to the lines of the work tree that are new since a commit, including untracked files.
+// Command newcode applies the rules of style to the lines of the work tree that are new since a commit, including untracked files.
 //
 // Usage:
 //
-//	newcode assignments|conditions COMMIT
+//	newcode COMMIT
 package main
 
 import (
@@ -18,11 +18,11 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 3 || rules[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: newcode assignments|conditions COMMIT")
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: newcode COMMIT")
 		os.Exit(2)
 	}
-	found, err := findNew(rules[os.Args[1]], os.Args[2])
+	found, err := findNew(checkAll, os.Args[1])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "newcode:", err)
 		os.Exit(2)

@@ -13,7 +13,11 @@ const maxTerms = 3
 // rule reports its violations in a file.
 type rule func(file *ast.File, report func(node ast.Node, message string))
 
-var rules = map[string]rule{"assignments": checkAssignments, "conditions": checkConditions}
+// checkAll applies every rule.
+func checkAll(file *ast.File, report func(ast.Node, string)) {
+	checkAssignments(file, report)
+	checkConditions(file, report)
+}
 
 // checkAssignments reports assignments in the initialiser of an if statement, where they are easy to miss. Declarations with := are
 // allowed.

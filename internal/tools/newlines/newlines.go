@@ -27,8 +27,8 @@ var hunkHeader = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
 
 // Since compares the work tree in the current directory, including untracked files, with a commit.
 func Since(commit string) (Files, error) {
-	diff, err := git("diff", "--no-color", "--no-ext-diff", "--no-prefix", "--find-renames", "--unified=0", "--inter-hunk-context=0",
-		commit, "--", "*.go")
+	diff, err := git("diff", "--no-color", "--no-ext-diff", "--no-prefix", "--find-renames", "-l0", "--unified=0",
+		"--inter-hunk-context=0", commit, "--", "*.go")
 	if err != nil {
 		return nil, fmt.Errorf("cannot compare with commit %s; in a shallow clone, run git fetch --unshallow: %w", commit, err)
 	}
