@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // Balancer is a daemon with real servers: a director or a distributor.
@@ -100,7 +100,7 @@ func visible(ctx context.Context, list []api.Service) []api.Service {
 
 // ServeDrain starts or ends a drain for the caller of a route.
 func ServeDrain(ctx context.Context, b Balancer, q admin.Drain) (*admin.Changed, error) {
-	q.Who = process.Caller(ctx, q.Who)
+	q.Who = apisocket.Caller(ctx, q.Who)
 	return changeDrain(ctx, b, &q)
 }
 

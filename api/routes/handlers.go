@@ -12,7 +12,6 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/textfile"
 )
@@ -57,7 +56,7 @@ func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFu
 			body = *refused
 		}
 		body.Text = phrase.Cause(err)
-		process.WriteJSON(w, body.Status, body)
+		WriteJSON(w, body.Status, body)
 	}
 }
 
@@ -102,4 +101,11 @@ func isStrict(body any) bool {
 		return true
 	}
 	return false
+}
+
+// WriteJSON writes v as the response.
+func WriteJSON(w http.ResponseWriter, code int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	_ = json.NewEncoder(w).Encode(AdjustTimes(v)) // the client may have disconnected
 }

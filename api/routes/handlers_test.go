@@ -89,3 +89,11 @@ func TestDecodeBody(t *testing.T) {
 		}
 	}
 }
+
+func TestWriteJSON(t *testing.T) {
+	w := httptest.NewRecorder()
+	WriteJSON(w, http.StatusOK, map[string]int{"a": 1})
+	if w.Body.String() != "{\"a\":1}\n" || w.Header().Get("Content-Type") != "application/json" {
+		t.Errorf("got %q, %v", w.Body, w.Header())
+	}
+}

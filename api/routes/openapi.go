@@ -51,7 +51,7 @@ func (t Table) WithDocument(info Info) Table {
 	serve := func(w http.ResponseWriter, _ *http.Request) {
 		doc, err := t.OpenAPI(info)
 		if err != nil {
-			process.WriteJSON(w, http.StatusInternalServerError, api.Error{Text: err.Error()})
+			WriteJSON(w, http.StatusInternalServerError, api.Error{Text: err.Error()})
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // maxSmallBody limits the body of a request over TLS, in bytes, unless its route has a LargeBody.
@@ -111,7 +111,7 @@ func (t Table) audited(m *access.Monitor) Table {
 		out[i].Handler.Handler = m.Audit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			route.describe(r.Context())
 			if r.Method != http.MethodGet || route.Action != "" {
-				access.AuditName(r.Context(), process.Caller(r.Context(), ""))
+				access.AuditName(r.Context(), apisocket.Caller(r.Context(), ""))
 			}
 			route.Handler.ServeHTTP(w, r)
 		}))
@@ -157,7 +157,7 @@ func rejectOthers(mux *http.ServeMux) {
 			}
 		}
 		if len(allowed) == 0 {
-			process.WriteJSON(w, http.StatusNotFound, admin.Error{Code: admin.Unsupported, Outcome: admin.NotMade,
+			WriteJSON(w, http.StatusNotFound, admin.Error{Code: admin.Unsupported, Outcome: admin.NotMade,
 				Text: "this daemon has no route " + r.URL.EscapedPath() + "; " + adviceFor(r.URL.Path)})
 			return
 		}
@@ -202,7 +202,7 @@ func (r Roles) join(separator string) string {
 }
 
 func reject(w http.ResponseWriter, status int, format string, args ...any) {
-	process.WriteJSON(w, status, api.Error{Text: fmt.Sprintf(format, args...), Outcome: admin.NotMade})
+	WriteJSON(w, status, api.Error{Text: fmt.Sprintf(format, args...), Outcome: admin.NotMade})
 }
 
 // Forbid returns the error for a request whose content exceeds the role of u. what completes "may not".

@@ -10,7 +10,6 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/internal/access"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // ServiceStreamer is a [Balancer] whose list of services may be too large to keep in memory.
@@ -91,13 +90,13 @@ func (s streamedServices) stream(w *bufio.Writer) {
 	head, _ := json.Marshal(struct {
 		*api.Services
 		Omitted *struct{} `json:"services,omitempty"`
-	}{Services: process.AdjustTimes(s.head).(*api.Services)})
+	}{Services: AdjustTimes(s.head).(*api.Services)})
 	_, _ = w.Write(head[:len(head)-1]) // it always has a field
 	_, _ = w.WriteString(`,"services":[`)
 	encoder, separator := json.NewEncoder(w), ""
 	s.each(func(svc *api.Service) {
 		_, _ = w.WriteString(separator)
-		_ = encoder.Encode(process.AdjustTimes(svc))
+		_ = encoder.Encode(AdjustTimes(svc))
 		separator = ","
 	})
 	_, _ = w.WriteString("]}\n")
@@ -107,7 +106,7 @@ func (s streamedServices) stream(w *bufio.Writer) {
 func writeResult(w http.ResponseWriter, out any) {
 	s, ok := out.(streamer)
 	if !ok {
-		process.WriteJSON(w, http.StatusOK, out)
+		WriteJSON(w, http.StatusOK, out)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // metricsTimeout is the time limit of a scrape.
@@ -22,7 +22,7 @@ const metricsTimeout = 10 * time.Second
 type Socket struct {
 	Metrics      prometheus.Gatherer         // nil for none
 	Scrape       http.Handler                // serves /metrics instead of Metrics
-	Alive, Ready func(context.Context) error // see [process.HandleProbes]
+	Alive, Ready func(context.Context) error // see [HandleProbes]
 	Monitor      *access.Monitor             // receives the audit trail; may be nil
 }
 
@@ -36,7 +36,7 @@ func (t Table) ForSocket(s Socket) http.Handler {
 			ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: metricsTimeout,
 		}))
 	}
-	process.HandleProbes(mux, s.Alive, s.Ready)
+	HandleProbes(mux, s.Alive, s.Ready)
 	t.audited(s.Monitor).register(mux)
 	rejectOthers(mux)
 	return mux
@@ -56,7 +56,7 @@ func Verdict(get func(context.Context) (*admin.Verdict, error)) Route {
 // PageLink returns the route that creates a link to the web page. The link starts a session for the user of the socket.
 func PageLink(login func(who string) (string, error)) Route {
 	serve := func(ctx context.Context) (*api.PageLink, error) {
-		link, err := login(process.Caller(ctx, ""))
+		link, err := login(apisocket.Caller(ctx, ""))
 		if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused {
 			err = admin.Refuse(http.StatusConflict, "%v", err)
 		}

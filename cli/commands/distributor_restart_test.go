@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/internal/daemon/process"
+	"github.com/drover-lb/drover/api/routes"
 )
 
 func TestDistributorRestartReportsTheOutcome(t *testing.T) {
 	respond := func(status int, body any) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { process.WriteJSON(w, status, body) }
+		return func(w http.ResponseWriter, _ *http.Request) { routes.WriteJSON(w, status, body) }
 	}
 	for want, upgrade := range map[string]http.HandlerFunc{
 		"process 7 (version 9) has taken over":         respond(http.StatusOK, api.Upgraded{PID: 7, Version: "9"}),

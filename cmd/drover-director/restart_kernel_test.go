@@ -15,9 +15,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/controller/speaker"
-	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/testutil/daemontest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
@@ -72,7 +72,7 @@ func TestRestartWithRouters(t *testing.T) {
 			clustertest.WriteKey(t, filepath.Join(h.dir, "key"))
 			socket := filepath.Join(h.dir, "speaker.sock")
 			o := &speakerSessions{h: h}
-			l, err := process.Listen(socket)
+			l, err := apisocket.Listen(socket)
 			if err != nil {
 				t.Fatal(err)
 			}

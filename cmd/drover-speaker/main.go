@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/controller/speaker"
 	"github.com/drover-lb/drover/controller/speaker/sessions"
 	"github.com/drover-lb/drover/internal/cmdline/manpage"
@@ -59,7 +60,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 	srv := speaker.NewServer(s, process.Version(), p.Log)
 	p.Notifier.Ready()
 	go feedWatchdog(ctx, s, p.Notifier.Heartbeat(), p.Notifier.Alive)
-	err = process.Serve(ctx, l, srv.Handler())
+	err = apisocket.Serve(ctx, l, srv.Handler())
 	// Without a notification, routers keep the paths for a while (graceful restart, RFC 4724): this may be an upgrade, and the kernel keeps
 	// forwarding. Without advertised routes, there is nothing to keep.
 	if srv.Withdrawn() {
@@ -85,7 +86,7 @@ func listen(path string) (net.Listener, error) {
 	}
 	switch len(given) {
 	case 0:
-		return process.Listen(path)
+		return apisocket.Listen(path)
 	case 1:
 		if given[0] != nil {
 			return given[0], nil

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller"
@@ -237,7 +238,7 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 	helpers.Go(func() error { d.events.Save(rest); return nil })
 	answers := d.server.Handler(d.registry)
 	if path := file.Director.Socket; path != "" {
-		answer := process.ServeSocket(rest, path, d.Log, answers)
+		answer := apisocket.ServeSocket(rest, path, d.Log, answers)
 		helpers.Go(func() error { answer(); return nil })
 	}
 	site := page.New(d.server, answers, d.Log)

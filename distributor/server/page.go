@@ -20,12 +20,12 @@ func (s *site) newPage(source http.Handler) *web.Site {
 	o := web.Options{
 		Kind: "distributor", Version: process.Version(), Default: httpconf.DefaultDistributor, Source: source, Log: s.Log.With("component", "http"),
 		Parts: []web.Part{
-			{Name: "status", Get: func(context.Context) (any, error) { return process.AdjustTimes(s.reporter.status()), nil }},
+			{Name: "status", Get: func(context.Context) (any, error) { return routes.AdjustTimes(s.reporter.status()), nil }},
 			{Name: "verdict", Get: func(ctx context.Context) (any, error) { return s.Verdict(ctx) }},
 			{Name: "recent", Get: recent.recent},
 			{Name: "events", Get: func(context.Context) (any, error) {
 				list := s.events.All()
-				return process.AdjustTimes(list[max(len(list)-pageEvents, 0):]), nil
+				return routes.AdjustTimes(list[max(len(list)-pageEvents, 0):]), nil
 			}},
 		},
 		Charts: recent.charts(),

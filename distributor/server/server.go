@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/distributor/accesslog"
@@ -239,7 +240,7 @@ func (s *site) startServices(since process.Signature) {
 	api := s.handler()
 	s.page = s.newPage(api)
 	if path := own.Distributor.Socket; path != "" {
-		g.all.Go(process.ServeSocket(g.ctx, path, s.Log, api))
+		g.all.Go(apisocket.ServeSocket(g.ctx, path, s.Log, api))
 	}
 	g.start(func(ctx context.Context) { s.page.Run(ctx, own.HTTP) })
 	g.start(s.follow) // owns s from here on

@@ -25,7 +25,7 @@ var mechanisms = []struct {
 	{`\.LinkList\b`, "internal/host/linkwatch", []string{"lab"}},
 	{`/net/udp`, "internal/host/udpsockets", nil},
 	{`\.Sync\(\)|\.Fsync\(`, "internal/host/atomicfile", []string{"cli/commands/token.go", "lab/uml"}},
-	{`%s,? and %d more|"%d more"`, "internal/textfile", nil},
+	{`%s,? and %d more|"%d more"`, "internal/phrase", nil},
 	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},
 	{`Unmarshal\((r|record)\.Value|gossip\.Decoded\[`, "cluster/gossip", nil},
 	{`\.Unfit\[(p\.)?group\]`, "controller/director/successors.go", nil},

@@ -13,7 +13,7 @@ import (
 var guarantees = map[string][]string{
 	"gossip":   {"cluster TestUnknownSendersAreRejected", "cluster TestReplay"},
 	"new keys": {"controller/server/apiserver TestKeysForInvitedNodesOnly", "cli/commands TestNewKeyGoesToConfirmedNodes"},
-	"sockets":  {"internal/daemon/process TestSocket", "internal/access/origin TestProtectSocket"},
+	"sockets":  {"api/apisocket TestSocket", "internal/access/origin TestProtectSocket"},
 	"direct return": {"realserver/splice TestSocketAdmitsOnlyDistributors",
 		"realserver/splice TestOnlyOwnSilentSocketsAreAccepted",
 		"realserver/splice TestOnlyLegitimateAddressesAreTranslated"},
@@ -27,12 +27,12 @@ var guarantees = map[string][]string{
 		"controller/server/configcheck TestFilesOfChecks", "cmd/drover-distributor TestCheckOfNamedFiles"},
 	"temporary files": {"internal/host/atomicfile TestRemoveLeftovers", "cluster TestStartRemovesLeftoversOfKeyFile",
 		"realserver/keyfile TestStartRemovesLeftovers"},
-	"the history":         {"internal/daemon/process TestCaller"},
+	"the history":         {"api/apisocket TestCaller"},
 	"large files":         {"internal/conf TestErrorsAreLimited", "internal/conf TestDenseDocuments"},
 	"the access log":      {"distributor/accesslog TestOpenFollowsOnlyTrustedLinks", "distributor/accesslog TestControlCharactersAreEscaped"},
 	"requests":            {"distributor/http1 TestFraming"},
 	"authenticated users": {"distributor/proxy TestForwardAuth", "distributor/proxy TestAuthenticationOfGRPC"},
-	"responses":           {"internal/textfile TestLine", "internal/notify TestResponsesAreOneLine"},
+	"responses":           {"internal/phrase TestLine", "internal/notify TestResponsesAreOneLine"},
 }
 
 func TestSecurityGuaranteesHaveTests(t *testing.T) {

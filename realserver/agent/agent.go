@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -112,7 +113,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	helpers.Go(func() { tunnels.MeasurePaths(helpersCtx, o.Log) })
 	current := atomic.Pointer[realserver.Config]{}
 	current.Store(cfg)
-	helpers.Go(process.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
+	helpers.Go(apisocket.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
 	drain := sync.OnceFunc(func() { m.announceAndDrain(helpersCtx, current.Load(), a, o.Log) })
 	helpers.Go(func() {
 		drainBeforeShutdown(helpersCtx, dir, func() {

@@ -53,7 +53,7 @@ func TestSecondAddress(t *testing.T) {
 func TestListenerOfContainer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		web := listening.Service{Protocol: listening.TCP, At: netip.MustParseAddrPort("192.0.2.10:80")}
-		listening := []listening.Listener{{Protocol: listening.TCP, At: web.At}}
+		sockets := []listening.Listener{{Protocol: listening.TCP, At: web.At}}
 		var flows []listening.Translated
 		connect := func(unanswered bool) {
 			client := netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), uint16(len(flows)))
@@ -73,18 +73,18 @@ func TestListenerOfContainer(t *testing.T) {
 				t.Errorf("down: %v, changed: %t", down, changed)
 			}
 		}
-		step(listening, 0, false)
+		step(sockets, 0, false)
 		step(nil, 1, true)
 		connect(false)
 		step(nil, 0, true)
 
-		step(listening, 0, false) // only the proxy of the container ends
+		step(sockets, 0, false) // only the proxy of the container ends
 		step(nil, 0, false)
 		connect(false)
 		step(nil, 0, false)
 		step(nil, 0, false)
 
-		step(listening, 0, false) // the container stops
+		step(sockets, 0, false) // the container stops
 		step(nil, 0, false)
 		connect(true)
 		step(nil, 1, true)

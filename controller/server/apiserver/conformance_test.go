@@ -15,12 +15,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/conformancetest"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -94,7 +94,7 @@ func conforming(t *testing.T, s *apiserver.Server, k *kerneltest.Kernel) *confor
 	h := s.Handler(prometheus.NewRegistry())
 	site := serveSite(t, dir, s, h, log)
 	s.SetLoginLink(func(string) (string, error) { return site.plain, nil })
-	runtest.Start(t, func(ctx context.Context) { process.ServeSocket(ctx, dir+"/s", log, h)() })
+	runtest.Start(t, func(ctx context.Context) { apisocket.ServeSocket(ctx, dir+"/s", log, h)() })
 	set := func(active uint32) {
 		k.SetCounts(ipvs.Key{Family: ipvs.IPv4, Protocol: ipvs.TCP, Addr: netip.MustParseAddr("192.0.2.10"), Port: 80},
 			ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.11"), Port: 80}, ipvs.Counts{Active: active})

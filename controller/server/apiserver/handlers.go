@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
-	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
@@ -21,7 +21,7 @@ import (
 const maxReason = 200
 
 func (s *Server) testSinks(ctx context.Context, x api.SinkTest) ([]api.SinkTested, error) {
-	x.Who = process.Caller(ctx, x.Who)
+	x.Who = apisocket.Caller(ctx, x.Who)
 	return s.Notifications.Test(ctx, x)
 }
 
@@ -65,7 +65,7 @@ func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluste
 	if h.By == "" { // earlier clients put their user into the reason
 		h.Why, h.By, _ = strings.Cut(h.Why, ", by ")
 	}
-	if by := process.Caller(ctx, h.By); by != "" {
+	if by := apisocket.Caller(ctx, h.By); by != "" {
 		h.Why = phrase.Line(h.Why, maxReason) + ", by " + by
 	}
 	if u := access.FromContext(ctx); u != nil {

@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // keys lists or changes the keys of the gossip.
@@ -79,7 +79,7 @@ func keysChanged(op string, list []cluster.KeyState, err error) string {
 
 // changeTickets changes the session ticket keys on the active director.
 func (s *Server) changeTickets(ctx context.Context, ch api.TicketChange) ([]api.TicketPool, error) {
-	ch.Who = process.Caller(ctx, ch.Who)
+	ch.Who = apisocket.Caller(ctx, ch.Who)
 	who, _, err := s.director.Specification.Leader(ctx, true)
 	switch {
 	case err != nil:

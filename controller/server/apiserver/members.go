@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // forgetMember makes all nodes forget a member of a pool.
@@ -40,7 +40,7 @@ func (s *Server) forgetMember(ctx context.Context, q api.Forget) (*api.Forgotten
 		out.Warnings = append(out.Warnings, fmt.Sprintf("the earlier release on %s lists %s as having left", strings.Join(older, ", "), name))
 	}
 	if !q.DryRun {
-		s.events.Add(slog.LevelInfo, "gossip", "%s has deleted the member %s", process.Caller(ctx, q.Who), name)
+		s.events.Add(slog.LevelInfo, "gossip", "%s has deleted the member %s", apisocket.Caller(ctx, q.Who), name)
 	}
 	return out, nil
 }

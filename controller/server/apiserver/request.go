@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 var errLongSpec = admin.Refuse(http.StatusRequestEntityTooLarge, "the specification exceeds the limit of %d MiB (%d bytes)",
@@ -41,7 +41,7 @@ func decodeChange(r *http.Request) (ch api.Change, err error) {
 		ch.IfVersion = *body.IfVersion
 	}
 	access.AuditDryRun(r.Context(), ch.DryRun)
-	ch.Who, ch.Restores = process.Caller(r.Context(), ch.Who), ""
+	ch.Who, ch.Restores = apisocket.Caller(r.Context(), ch.Who), ""
 	return ch, err
 }
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // Handover moves VIPs to another director.
@@ -64,7 +64,7 @@ func (s *Server) promoteAlone(ctx context.Context, a api.Alone) (*api.PromotedAl
 	if self := s.director.Settings.Name; a.Node != "" && a.Node != self {
 		return nil, admin.Refuse(http.StatusConflict, "this director is %s, and can only promote itself alone: run this on %q", self, a.Node)
 	}
-	skipped, err := s.director.PromoteAlone(ctx, a.Group, time.Duration(a.Seconds*float64(time.Second)), process.Caller(ctx, a.By))
+	skipped, err := s.director.PromoteAlone(ctx, a.Group, time.Duration(a.Seconds*float64(time.Second)), apisocket.Caller(ctx, a.By))
 	if err != nil {
 		return nil, err
 	}

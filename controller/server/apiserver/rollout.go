@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/health/outcome"
 )
 
@@ -42,7 +42,7 @@ func (s *Server) apply(ctx context.Context, ch api.Change) (*api.Changed, error)
 
 func (s *Server) serveRevert(ctx context.Context, q admin.Revert) (*api.Changed, error) {
 	access.AuditDryRun(ctx, q.DryRun)
-	q.Who = process.Caller(ctx, q.Who)
+	q.Who = apisocket.Caller(ctx, q.Who)
 	if u := routes.Restricted(ctx); u != nil && (q.Force || q.AllowOutage) {
 		return nil, routes.Forbid(u, "use --force or --allow-outage")
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/siteview"
@@ -45,7 +46,7 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 func part[T any](name string, get func(context.Context) (T, error), without ...string) web.Part {
 	p := web.Part{Name: name, Get: func(ctx context.Context) (any, error) {
 		v, err := get(ctx)
-		return process.AdjustTimes(v), err
+		return routes.AdjustTimes(v), err
 	}}
 	if len(without) > 0 {
 		p.Cut = web.Without(without...)

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
 // To makes a user the owner of everything that the distributor with the configuration in path writes: its status socket, the access log and
@@ -94,9 +94,9 @@ func grantSocket(path string, uid int) error {
 		return err
 	}
 	gid := 0
-	if g, err := user.LookupGroup(process.SocketGroup); err == nil {
+	if g, err := user.LookupGroup(apisocket.SocketGroup); err == nil {
 		if gid, err = strconv.Atoi(g.Gid); err != nil {
-			return fmt.Errorf("group %s: %w", process.SocketGroup, err)
+			return fmt.Errorf("group %s: %w", apisocket.SocketGroup, err)
 		}
 	}
 	if err := os.Lchown(dir, uid, gid); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/daemon/process"
+	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
@@ -60,7 +60,7 @@ func TestTo(t *testing.T) {
 		t.Error("the target of a link has another owner")
 	}
 
-	l, err := process.Listen(socket)
+	l, err := apisocket.Listen(socket)
 	if err != nil {
 		t.Fatal(err)
 	}

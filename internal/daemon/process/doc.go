@@ -1,4 +1,3 @@
-// Package process has the common process functions of Drover's daemons, which their packages should not depend on: the log, the
-// lock, the watch on the configuration file, notifications to systemd, and the status socket. The main package of each
-// daemon connects its parts.
+// Package process has what every daemon needs as a process: the log, the lock, signals, the watch on the configuration file, and
+// notifications to systemd.
 package process

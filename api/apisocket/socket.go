@@ -1,8 +1,8 @@
-package process
+// Package apisocket serves HTTP on the Unix socket of a daemon, and identifies the user of each request.
+package apisocket
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -148,11 +148,4 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	}
 	<-done
 	return nil
-}
-
-// WriteJSON writes v as the response.
-func WriteJSON(w http.ResponseWriter, code int, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(AdjustTimes(v)) // the client may have disconnected
 }
