@@ -10,6 +10,9 @@ import (
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/drover-lb/drover/distributor/http1"
+	"github.com/drover-lb/drover/distributor/internal/message"
 )
 
 // clientBytes returns what a client sends for a few requests.
@@ -64,9 +67,9 @@ func read(c *Conn, b []byte, piece func(left int) int) (string, error) {
 			case Data:
 				body[e.Stream.ID] += string(e.Data)
 			case Headers:
-				fmt.Fprintf(&out, "%d %q\n", e.Stream.ID, e.AppendRequest(nil))
+				fmt.Fprintf(&out, "%d %q\n", e.Stream.ID, requestText(&e))
 			case Trailers:
-				fmt.Fprintf(&out, "%d %q %q\n", e.Stream.ID, body[e.Stream.ID], e.AppendBody(nil))
+				fmt.Fprintf(&out, "%d %q %q\n", e.Stream.ID, body[e.Stream.ID], trailerText(&e))
 			default:
 				id := uint32(0)
 				if e.Stream != nil {
@@ -83,6 +86,28 @@ func read(c *Conn, b []byte, piece func(left int) int) (string, error) {
 	return out.String(), nil
 }
 
+// requestText returns the request of a Headers event in the format of HTTP/1.1, or the reason why it is invalid.
+func requestText(e *Event) string {
+	var r message.Request
+	if err := e.Request(&r, new([]byte)); err != nil {
+		return err.Reason
+	}
+	b, _ := http1.AppendRequest(nil, &r)
+	return string(b)
+}
+
+// trailerText returns the fields of a Trailers event, or the reason why they are invalid.
+func trailerText(e *Event) (lines string) {
+	var trailers message.Header
+	if _, err := e.Part(&trailers); err != nil {
+		return err.Reason
+	}
+	for _, f := range trailers.Fields {
+		lines += fmt.Sprintf("%s: %s\n", f.Name, f.Value)
+	}
+	return lines
+}
+
 // TestSplitInput passes the same bytes in pieces of random sizes, and expects the same events and frames.
 func TestSplitInput(t *testing.T) {
 	all := clientBytes()
@@ -92,7 +117,7 @@ func TestSplitInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	const head = "GET / HTTP/1.1\\r\\nHost: a\\r\\ncookie: a=1; b=2\\r\\n"
-	for _, part := range []string{`1 "` + head + `\r\n"`, `"hello world" "0\r\ngrpc-status: 0\r\n\r\n"`, `5 event 4, CANCEL`, `0 event 5, PROTOCOL_ERROR`} {
+	for _, part := range []string{`1 "` + head + `\r\n"`, `"hello world" "grpc-status: 0\n"`, `5 event 4, CANCEL`, `0 event 5, PROTOCOL_ERROR`} {
 		if !strings.Contains(want, part) {
 			t.Errorf("got %s\nwithout %s", want, part)
 		}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/net/http2/hpack"
 
@@ -195,3 +196,18 @@ func pathOf(target []byte) string {
 	}
 	return rest[i:]
 }
+
+var statusName = nameOfLower(":status")
+
+func status(n int) string {
+	switch n {
+	case 200:
+		return "200"
+	case 304:
+		return "304"
+	}
+	return strconv.Itoa(n)
+}
+
+// text returns b as a string without copying it. The string is only valid until b changes.
+func text(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -38,7 +38,7 @@ func keepAlive(fd int) {
 // SetKeepAlive enables or disables TCP keepalive. Accepted connections start with it.
 func (c *Conn) SetKeepAlive(on bool) {
 	switch {
-	case c.transport != nil || c.flags&closed != 0:
+	case c.flags&closed != 0:
 	case on:
 		keepAlive(int(c.fd))
 	default:

@@ -28,7 +28,7 @@ func Inherit(fds []int) (map[netip.AddrPort][]*Listener, error) {
 		if listens, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN); err != nil || listens == 0 || !at.IsValid() {
 			return nil, fmt.Errorf("inherited file descriptor %d is not a listening TCP socket", fd)
 		}
-		keepAlive(fd) // earlier releases did not
+		keepAlive(fd) // the settings of the host may have changed
 		out[at] = append(out[at], &Listener{Address: at, fd: fd})
 	}
 	return out, nil

@@ -10,9 +10,6 @@ import (
 
 // Local returns the address to which the peer has connected. It is invalid if the connection does not use TCP.
 func (c *Conn) Local() netip.AddrPort {
-	if c.below != nil {
-		return c.below.Local()
-	}
 	sa, err := unix.Getsockname(int(c.fd))
 	if err != nil {
 		return netip.AddrPort{}
@@ -50,7 +47,7 @@ func (c *Conn) DetectLoss(d time.Duration) error {
 // also returns true if it cannot find out. silence is the time since the last acknowledgement if the peer has ignored a retransmission or
 // a window probe, and otherwise 0.
 func (c *Conn) Acknowledged(offset uint32) (acknowledged bool, silence time.Duration) {
-	if c.transport != nil || c.flags&closed != 0 {
+	if c.flags&closed != 0 {
 		return true, 0
 	}
 	info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO)
@@ -70,7 +67,7 @@ func (c *Conn) Acknowledged(offset uint32) (acknowledged bool, silence time.Dura
 // Retransmissions returns for about how long the kernel has been retransmitting unacknowledged data, and the time since it last sent any.
 // Both are 0 if it retransmits nothing.
 func (c *Conn) Retransmissions() (span, idle time.Duration) {
-	if c.transport != nil || c.flags&closed != 0 {
+	if c.flags&closed != 0 {
 		return 0, 0
 	}
 	info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO)

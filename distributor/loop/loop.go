@@ -104,7 +104,6 @@ type Loop struct {
 
 	panicLogged int64 // when a panic was last logged
 
-	streams    streams
 	flushers   []Flusher
 	plain      []byte // decrypted data for a handler
 	handshakes []*handshake
@@ -189,11 +188,6 @@ func (l *Loop) Finish() { l.finishing = true }
 // Each calls f for the handler of each connection.
 func (l *Loop) Each(f func(Handler)) {
 	for _, c := range l.conns {
-		if c != nil {
-			f(c.handler)
-		}
-	}
-	for _, c := range l.streams.conns {
 		if c != nil {
 			f(c.handler)
 		}
@@ -344,6 +338,12 @@ func (c *Conn) flushDirty() {
 	c.shrink()
 }
 
+// Flusher has collected data to write: see [Loop.FlushLater].
+type Flusher interface{ Flush() }
+
+// FlushLater calls f.Flush once, before the loop sends the pending data of this iteration.
+func (l *Loop) FlushLater(f Flusher) { l.flushers = append(l.flushers, f) }
+
 func (l *Loop) runFlushers() {
 	for i := 0; i < len(l.flushers); i++ {
 		l.call(l.flushers[i].Flush)
@@ -356,22 +356,21 @@ const never = 1<<63 - 1
 
 func (l *Loop) expireAll() {
 	l.looked, l.next = l.now, never
-	l.expireIn(&l.expire, &l.conns)
-	l.expireIn(&l.streams.expire, &l.streams.conns)
+	l.expireConns()
 	l.expireTimers()
 }
 
-// expireIn handles the expired timeouts in a list. Handlers may modify the lists.
-func (l *Loop) expireIn(expire *[]int64, conns *[]*Conn) {
-	for i := 0; i < len(*expire); i++ {
-		switch at := (*expire)[i]; {
+// expireConns handles the expired timeouts of connections. Handlers may add connections, which replaces the lists.
+func (l *Loop) expireConns() {
+	for i := 0; i < len(l.expire); i++ {
+		switch at := l.expire[i]; {
 		case at == 0:
 		case at > l.now:
 			l.next = min(l.next, at)
 		default:
-			(*expire)[i] = 0
-			(*conns)[i].expired()
-			if at := (*expire)[i]; at != 0 {
+			l.expire[i] = 0
+			l.conns[i].expired()
+			if at := l.expire[i]; at != 0 {
 				l.next = min(l.next, at)
 			}
 		}

@@ -26,9 +26,7 @@ func (c *Conn) Rescue() {
 	}
 	defer c.loop.rescue() // the state of the handler may be inconsistent
 	defer c.close()
-	if c.transport == nil {
-		_ = unix.SetsockoptLinger(int(c.fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
-	}
+	_ = unix.SetsockoptLinger(int(c.fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 	c.lose(ErrPanic)
 }
 

@@ -32,9 +32,7 @@ type security struct {
 
 	client   bool
 	notified bool   // the peer has sent close_notify
-	keeps    bool   // see [Conn.Retain]
 	early    []byte // written before the end of the handshake
-	kept     []byte // written since Retain
 }
 
 const (
@@ -306,16 +304,12 @@ func (s *security) sendEarly() {
 // free releases all buffers.
 func (s *security) free() {
 	s.c.loop.pool.put(s.early)
-	s.c.loop.pool.put(s.kept)
 	s.c.loop.pool.put(s.unsealed)
-	s.early, s.kept, s.unsealed, s.keeps = nil, nil, nil, false
+	s.early, s.unsealed = nil, nil
 }
 
 // write encrypts and sends b. Before the end of the handshake, only a client can write.
 func (s *security) write(b []byte) {
-	if s.keeps {
-		s.kept = s.c.loop.pool.add(s.kept, b)
-	}
 	if len(s.unsealed)+len(b) > maxRecord {
 		s.c.seal()
 	}
@@ -359,10 +353,13 @@ func (s *security) encrypt(b []byte) {
 	s.c.written()
 }
 
+// canEncrypt reports whether the handshake has succeeded, and no other one is in progress.
+func (s *security) canEncrypt() bool { return s.by == nil && s.err == nil && !s.again.active() }
+
 // closeWrite sends close_notify, which marks the end of the data (RFC 8446, section 6.1).
 func (s *security) closeWrite() {
 	s.c.seal()
-	if s.by == nil && !s.again.active() && s.err == nil && !s.silent {
+	if s.canEncrypt() && !s.silent {
 		s.tls.CloseWrite()
 	}
 }

@@ -107,7 +107,7 @@ func (c *Conn) sendFlags() uintptr {
 
 // SocketBytes returns the memory that the kernel uses for the buffers of the socket. It needs a system call.
 func (c *Conn) SocketBytes() int {
-	if c.transport != nil || c.flags&closed != 0 {
+	if c.flags&closed != 0 {
 		return 0
 	}
 	m := c.socketMemory()

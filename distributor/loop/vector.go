@@ -10,7 +10,7 @@ func (c *Conn) Encrypted() bool { return c.secure != nil }
 // record, which stays in the CPU's cache, and sends small amounts at the end of the turn.
 func (c *Conn) WriteVector(parts [][]byte) {
 	s := c.secure
-	if s == nil || s.keeps || s.by != nil || s.err != nil || s.again.active() {
+	if s == nil || !s.canEncrypt() {
 		for _, b := range parts {
 			c.Write(b)
 		}

@@ -57,7 +57,7 @@ func replaceProxy(t *testing.T, old *Proxy, at, file string) {
 			t.Error(err)
 		}
 	})
-	old.RetireFor(Successor{HandOver: func(fd int, description []byte) error { return next.TakeOver(dup(fd), description) }})
+	old.Retire(Successor{HandOver: func(fd int, description []byte) error { return next.TakeOver(dup(fd), description) }})
 	if err := old.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}

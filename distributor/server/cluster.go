@@ -30,7 +30,7 @@ const (
 	collectInterval = 50 * time.Millisecond
 	// maxStartDelay limits how long a starting distributor waits for its configuration, and for members of empty pools.
 	maxStartDelay = 5 * time.Second
-	// fetchTimeout is the time limit of a request to a director, and fetchRetryInterval the time before a failed one is repeated.
+	// fetchTimeout is the time limit of a request to a director.
 	fetchTimeout = 3 * time.Second
 )
 

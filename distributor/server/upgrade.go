@@ -125,7 +125,7 @@ func (s *site) startSuccessor() (next *upgrade.Successor, err error) {
 // that close_when_down applies even without a current process.
 func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
 	s.handovers.StopReceiving(next)
-	s.proxy.RetireFor(proxy.Successor{HandOver: s.handovers.Send, Differs: *s.loaded.Load() != process.SignatureOf(s.Config)})
+	s.proxy.Retire(proxy.Successor{HandOver: s.handovers.Send, Differs: *s.loaded.Load() != process.SignatureOf(s.Config)})
 	s.reporter.reports.Store(nil)
 	waiting, cancel := context.WithTimeout(ctx, time.Second)
 	_ = s.proxy.Ping(waiting) // a loop without connections has ended
@@ -192,7 +192,7 @@ func (s *site) cooperate() {
 			case <-ctx.Done():
 				return
 			case <-tick.C:
-				if !s.countReplaced() { // older versions send their first report later
+				if !s.countReplaced() {
 					tick.Reset(pollInterval)
 				}
 			}
