@@ -29,7 +29,7 @@ type baseline struct {
 	listeners, routes []*tally                          // by their indexes in file
 	replies           []*tally                          // of the routes' connections on which the client has sent data
 	read              atomic.Int64                      // when it was last read; see clock
-	newcomers         atomic.Pointer[outcome.Newcomers] // nil before the change, and for directors up to release 0.6
+	newcomers         atomic.Pointer[outcome.Newcomers] // nil before the change
 }
 
 // tally is an [outcome.Reading] in progress.

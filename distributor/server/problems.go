@@ -24,7 +24,7 @@ type observed struct {
 
 func (x *reporter) lastObserved() *observed { return cmp.Or(x.observed.Load(), new(observed)) }
 
-// fileWarnings returns the problems of certificates and files as texts, for the log and for directors up to release 0.7.
+// fileWarnings returns the problems of certificates and files as texts, for the log and for directors.
 func (x *observed) fileWarnings() []string {
 	out := slices.Concat(x.rejected, x.notices)
 	for i := range x.certificates {

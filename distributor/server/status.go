@@ -146,7 +146,7 @@ func (x *reporter) status() api.Distributor {
 	return out
 }
 
-// addProblems adds problems to a status, also as the texts that earlier releases read.
+// addProblems adds problems to a status, also as the texts of its warnings and notices.
 func addProblems(d *api.Distributor, list []api.Problem) {
 	for _, p := range list {
 		if p.Severity == api.Notice {

@@ -12,20 +12,15 @@ import (
 const exitMargin = time.Second
 
 // stopReplaced makes the replaced processes drain, and waits for them, because systemd kills them as soon as this process has ended. They
-// get a notice instead of a signal if they support that: their supervisor may have signalled them too, and a second signal ends a drain.
+// get a notice instead of a signal: their supervisor may have signalled them too, and a second signal ends a drain.
 func (s *site) stopReplaced(drain time.Duration) {
 	notice := upgrade.Notice{PID: os.Getpid(), Revision: s.revision(), Decisions: s.proxy.Decisions(), Stopping: true}
-	signalled := map[int]bool{}
 	tick, limit := time.NewTicker(reportInterval), time.After(drain+exitMargin)
 	defer tick.Stop()
 	for {
 		running := false
 		for _, x := range s.reports.Receive() {
-			signal := syscall.Signal(0) // only tests whether it runs
-			if !x.StopsOnNotice && !signalled[x.PID] {
-				signal, signalled[x.PID] = syscall.SIGTERM, true
-			}
-			if x.PID > 0 && x.PID != notice.PID && syscall.Kill(x.PID, signal) == nil {
+			if x.PID > 0 && x.PID != notice.PID && syscall.Kill(x.PID, 0) == nil { // only tests whether it runs
 				running = true
 			}
 		}

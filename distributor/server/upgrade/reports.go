@@ -26,7 +26,9 @@ type Report struct {
 	Awaited []string       `json:"awaited,omitempty"` // the servers for which its requests wait
 	Tunnels map[string]int `json:"tunnels,omitempty"` // by listener and client, up to 32 KiB
 	Ended   bool           `json:"ended,omitempty"`
-	// StopsOnNotice is set if the process follows [Notice.Stopping]. Releases up to 0.9 need a signal.
+	// StopsOnNotice is always set: the process follows [Notice.Stopping].
+	//
+	// Remnant of 0.10: after a downgrade, it would send SIGTERM to a replaced process without this field, which can end its drain.
 	StopsOnNotice bool `json:"stops_on_notice,omitempty"`
 
 	received time.Time
