@@ -15,6 +15,13 @@ func (n *net) stop(name string, d time.Duration) {
 	n.down[name] = false
 }
 
+// permitLongLeases gives a voter a record that permits leases of any length for an hour.
+func (n *net) permitLongLeases(c *Core) {
+	r := c.recorded
+	r.Until, r.Lease = max(r.Until, n.now+time.Hour), LongestLease
+	n.do(c, c.Recorded(n.now, r))
+}
+
 // delayed returns three nodes, with d1 active. It was not scheduled for a while and has had longer leases since.
 func delayed(t *testing.T) *net {
 	t.Helper()
@@ -85,7 +92,7 @@ func TestGrantsOutliveVoterRestart(t *testing.T) {
 		for i, name := range []string{"w", "d2"} {
 			cfg := n.core(name).cfg
 			cfg.Incarnation += 100
-			cfg.Promised = n.now + 5*time.Second
+			cfg.Record = Record{Until: n.now + 5*time.Second, Lease: LongestLease}
 			c, err := New(cfg, n.now)
 			if err != nil {
 				t.Fatal(err)
@@ -115,8 +122,8 @@ func TestRestartsWithLongLeases(t *testing.T) {
 	n.down["d2"] = true
 	cfg := d2.cfg
 	cfg.Incarnation += 100
-	cfg.Promised = d2.Promised()
-	n.run(cfg.Promised + 100*ms) // its grants have expired, but not the time that it recorded in advance
+	cfg.Record = Record{Until: d2.Promised(), Lease: LongestLease}
+	n.run(cfg.Record.Until + 100*ms) // its grants have expired, but not the time that it recorded in advance
 	again, err := New(cfg, n.now)
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +149,7 @@ func TestDelaysSurviveRestart(t *testing.T) {
 	d1 := n.core("d1")
 	cfg := d1.cfg
 	cfg.Incarnation += 100
-	cfg.Strain = d1.Strain()
+	cfg.Delays = d1.Delays()
 	n.do(d1, d1.StepDown(n.now, "g", "d2"))
 	n.run(n.now + time.Second)
 	n.want("g", "d2")
@@ -151,7 +158,7 @@ func TestDelaysSurviveRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.cores[slices.Index(n.cores, d1)] = again
-	n.do(again, again.Noted(n.now, n.now+time.Hour))
+	n.permitLongLeases(again)
 	n.do(again, again.SetEligible(n.now, "g", true, ""))
 	n.run(n.now + time.Second)
 	n.do(again, again.Promote(n.now, "g", false))
@@ -165,9 +172,9 @@ func TestDelaysSurviveRestart(t *testing.T) {
 		t.Errorf("after ten calm minutes: %+v", st)
 	}
 
-	cfg.Strain.At = n.now + time.Hour // from another clock
-	if strange, err := New(cfg, n.now); err != nil || strange.Strain() != (Strain{}) {
-		t.Errorf("delays in the future are accepted: %+v, %v", strange.Strain(), err)
+	cfg.Delays.At = n.now + time.Hour // from another clock
+	if strange, err := New(cfg, n.now); err != nil || strange.Delays() != (Delays{}) {
+		t.Errorf("delays in the future are accepted: %+v, %v", strange.Delays(), err)
 	}
 }
 
@@ -199,10 +206,9 @@ func TestOutageIsNoDelay(t *testing.T) {
 	}
 }
 
-// Voters that support only the configured lease grant that one, and a candidate does not count on more.
-func TestOldVoters(t *testing.T) {
+// Voters without a record grant the configured lease, and a candidate does not count on more.
+func TestVotersWithoutRecord(t *testing.T) {
 	n := newNet(t, three()...)
-	n.core("d2").broken.old, n.core("w").broken.old = true, true
 	n.run(time.Second)
 	n.stop("d1", 150*ms)
 	n.run(n.now + time.Second)
@@ -213,26 +219,6 @@ func TestOldVoters(t *testing.T) {
 	n.down["d1"] = true
 	n.run(n.now + 460*ms)
 	n.want("g", "d2")
-}
-
-// A node that was not scheduled for longer than its lease releases the group as soon as it resumes. It need not wait until the addresses
-// are removed, because its kernel blocks them.
-func TestGuardedReleasesImmediately(t *testing.T) {
-	cfgs := three()
-	cfgs[0].Guarded = true
-	n := newNet(t, cfgs...)
-	n.slow = true // the addresses remain configured
-	n.run(time.Second)
-	n.down["d2"], n.down["w"] = true, true
-	n.run(n.now + 300*ms)
-	if got := n.core("d1").Status(n.now, "g").Role; got != Yielding && got != Standby {
-		t.Fatalf("without voters it is %v", got)
-	}
-	n.down["d2"], n.down["w"] = false, false
-	n.run(n.now + 150*ms)
-	if got := n.active("g"); got == "" {
-		t.Errorf("no node is active 150 ms after the voters are back\n%s", strings.Join(n.log, "\n"))
-	}
 }
 
 // A change is confirmed immediately even if leases have just become shorter, while the previous longer one has not expired.

@@ -51,14 +51,10 @@
 //   - A candidate that holds a grant from before the voter's restart is granted the group again, as above, and the voter then reserves the
 //     group for it until the recorded time. If the candidate releases it, no other node can hold an earlier grant, and the group is free
 //     immediately.
-//   - Releases that support only the configured lease neither state the length of a grant nor read the requested one: both sides interpret that as
-//     the configured lease. [Config.Longest] may differ between nodes.
-//   - A voter that is downgraded to such a release within ten seconds of granting a longer lease forgets that grant. When downgrading several nodes,
-//     let each run for ten seconds before the next one.
+//   - [Config.Longest] may differ between nodes.
 //
-// A handover does not wait for a lease to expire, because the holder releases it. A holder whose lease has expired also releases it:
-// immediately if the kernel blocks the addresses ([Config.Guarded]), otherwise once they are removed. Other nodes never wait for a slow
-// machine.
+// A handover does not wait for a lease to expire, because the holder releases it. A holder whose lease has expired also releases it,
+// once the addresses are removed. Other nodes never wait for a slow machine.
 //
 // # Messages
 //
@@ -102,9 +98,6 @@
 // A majority of the old list overlaps with the voters that have "old and new" on disk, so no director can become active with only the old
 // list once "new" is in force. Groups change independently. Writing the list to disk does not delay responses: a voter states in each
 // response which list it has saved.
-//
-// Releases before 0.3 ignore nodes whose files name other voters. They have odd incarnations. Messages to them use their format, and carry
-// the hash of their file if it names a list in force.
 //
 // # Handover
 //

@@ -9,15 +9,12 @@ import (
 	"time"
 )
 
-// walk performs random steps with any number of faults, and any list in any file at each restart. Then all faults end, all
-// files name the same voters, and all nodes run this release: this list must come into force, and a director must be active. lost limits how many disks are lost.
+// walk performs random steps with any number of faults, and any list in any file at each restart. Then all faults end, and all
+// files name the same voters: this list must come into force, and a director must be active. lost limits how many disks are lost.
 func walk(seed uint64, lost int, trace func(string, ...any)) (w *world, steps int) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	x := &exploration{replace: true, faults: 9, noLists: r.IntN(8) == 0, broken: broken{anyWanted: r.IntN(2) == 0}}
 	lists := []string{oldVoters, newVoters, newVoters, ""}
-	if x.released = lost == 0 && r.IntN(3) == 0; x.released { // until all nodes are upgraded, their files must not change
-		lists = lists[:1]
-	}
 	if lost > 0 { // a node that lost its disk, and whose file names no voter with a list, forms a cluster of its own
 		lists = lists[:3]
 	}
@@ -68,7 +65,6 @@ func (w *world) draw(r *rand.Rand, lists []string, lost int, steps *int) {
 			}
 			if w.nodes[s.on].file = file; s.action == edit { // to the file that was drawn
 				w.crash(int(s.on))
-				w.nodes[s.on].released = w.nodes[s.on].released && r.IntN(2) == 0
 				s.action = restart
 			}
 		default:
@@ -89,7 +85,7 @@ func (w *world) repair(file string, steps *int) {
 		if !n.down {
 			w.crash(i)
 		}
-		n.file, n.released = file, false
+		n.file = file
 		w.doTo(i, restart)
 		w.settle(4, steps)
 	}

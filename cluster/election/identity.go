@@ -49,15 +49,17 @@ func (i Identity) Cluster() ClusterID {
 	return 0
 }
 
-// identityMark is the lower half of the incarnations of nodes that support identities. It is even, see [supportsLists].
+// identityMark is the lower half of the incarnations of nodes that keep an identity. It is even, see [supportsLists].
+//
+// Remnant of 0.10: it sends its identity only to nodes with this mark, and gives no ID to a cluster in which a voter lacks it.
 const identityMark = 0x1dd50b3e
 
-// Incarnation returns a [Config.Incarnation] that shows support for identities to other nodes.
+// Incarnation returns the [Config.Incarnation] of a node that keeps an identity.
 func Incarnation(random uint32) uint64 { return uint64(random)<<32 | identityMark }
 
-func supportsIdentity(inc uint64) bool { return uint32(inc) == identityMark }
-
-func (c *Core) keepsIdentity() bool { return c.keepsLists() && supportsIdentity(c.cfg.Incarnation) }
+func (c *Core) keepsIdentity() bool {
+	return c.keepsLists() && uint32(c.cfg.Incarnation) == identityMark
+}
 
 // Identity returns the cluster of this node. It only changes in calls that return [Output.Lists], and must be saved together with them.
 func (c *Core) Identity() Identity { return c.identity }
@@ -112,13 +114,10 @@ func (c *Core) learnIdentity(m *Message) {
 }
 
 // settleIdentity takes the next step towards a final ID, on the active director of the first group. It reports whether it has ordered
-// the list again, with the given step. A cluster that has a voter of a release without identities gets none.
+// the list again, with the given step.
 func (c *Core) settleIdentity(step uint8) (ordered bool) {
 	r, k := &c.candidacies[0], c.electorates[0].list
 	if !c.keepsIdentity() || c.identity.Final || k.Epoch == 0 {
-		return false
-	}
-	if c.votersThat(func(v int) bool { return c.isVoter(0, v) && c.links[v].inc != 0 && !supportsIdentity(c.links[v].inc) }) != 0 {
 		return false
 	}
 	if c.identity.ID == 0 || k.Epoch != r.epoch {

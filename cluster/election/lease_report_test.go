@@ -13,7 +13,7 @@ func recording(t *testing.T) *net {
 	n := newNet(t, three()...)
 	n.run(time.Second)
 	for _, c := range n.cores {
-		n.do(c, c.Noted(n.now, n.now+time.Hour))
+		n.permitLongLeases(c)
 	}
 	n.want("g", "d1")
 	return n
@@ -88,7 +88,7 @@ func TestLeaseAfterRestart(t *testing.T) {
 	long := n.core("d1").Status(n.now, "g").Lease
 	cfg := n.core("d2").cfg
 	cfg.Incarnation += 100
-	cfg.Promised = n.now + 5*time.Second
+	cfg.Record = Record{Until: n.now + 5*time.Second, Lease: LongestLease}
 	again, err := New(cfg, n.now)
 	if err != nil {
 		t.Fatal(err)

@@ -15,18 +15,11 @@ func contestants(t *testing.T, names ...string) *net {
 	return newNet(t, cfgs...)
 }
 
-// heal ends a partition, and returns the node that stays active. Exactly one must yield, and the other must announce again. The node old
-// neither sends nor reads what older releases lack.
-func (n *net) heal(old string) string {
+// heal ends a partition, and returns the node that stays active. Exactly one must yield, and the other must announce again.
+func (n *net) heal() string {
 	n.t.Helper()
 	n.cut, n.log, n.event = false, nil, nil
-	for end := n.now + time.Second; n.now < end; n.run(n.now + ms/2) {
-		for _, l := range n.mail {
-			if e := &l.m.Entries[0]; e.Kind == Alive && (l.from == old || l.to == old) {
-				e.Left, e.Flags = 0, 0
-			}
-		}
-	}
+	n.run(n.now + time.Second)
 	winner := n.active("g")
 	announces := slices.ContainsFunc(n.event, func(e Event) bool { return e.Kind == Contested && e.Peer != winner })
 	if log := strings.Join(n.log, "\n"); len(strings.Fields(winner)) != 1 || strings.Count(log, " yielding ") != 1 || !announces {
@@ -43,15 +36,14 @@ func TestDirectorBehindBlockedPortYields(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		fault     func(*net)
-		blocked   time.Duration
-		old, want string
+		fault   func(*net)
+		blocked time.Duration
+		want    string
 	}{
-		"reboot":        {reboot, 20 * time.Second, "", "d2"},
-		"for hours":     {reboot, 2 * time.Hour, "", "d2"},
-		"new carrier":   {replug, 20 * time.Second, "", "d2"},
-		"partition":     {func(*net) {}, 20 * time.Second, "", "d1"},
-		"older release": {reboot, 20 * time.Second, "d2", "d1"},
+		"reboot":      {reboot, 20 * time.Second, "d2"},
+		"for hours":   {reboot, 2 * time.Hour, "d2"},
+		"new carrier": {replug, 20 * time.Second, "d2"},
+		"partition":   {func(*net) {}, 20 * time.Second, "d1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := contestants(t, "d1", "d2")
@@ -64,7 +56,7 @@ func TestDirectorBehindBlockedPortYields(t *testing.T) {
 			tc.fault(n)
 			n.run(n.now + tc.blocked)
 			n.want("g", "d1 d2")
-			if got := n.heal(tc.old); got != tc.want {
+			if got := n.heal(); got != tc.want {
 				t.Errorf("%s stays active, want %s", got, tc.want)
 			}
 		})
@@ -80,7 +72,7 @@ func TestLaterOfTwoIsolatedDirectorsYields(t *testing.T) {
 				n.run(gap)
 				n.restart(second)
 				n.run(2 * time.Second)
-				if got := n.heal(""); got != first && gap > delay+10*ms {
+				if got := n.heal(); got != first && gap > delay+10*ms {
 					t.Errorf("%s stays active, although it started %s later", got, gap)
 				}
 			}
@@ -101,7 +93,7 @@ func TestBlockedDirectorYieldsAfterHandoverOfOthers(t *testing.T) {
 		n.mail = slices.DeleteFunc(n.mail, func(l letter) bool { return l.from == "d1" || l.to == "d1" })
 	}
 	n.want("g", "d1 d3")
-	if got := n.heal(""); got != "d3" {
+	if got := n.heal(); got != "d3" {
 		t.Errorf("%s stays active, want d3", got)
 	}
 }

@@ -60,21 +60,20 @@ func (c *Core) learnAcked(v, change Version) (learned bool) {
 func (c *Core) learnAckedFrom(m *Message) {
 	c.learnAcked(m.Acked, Version{})
 	for i := range m.Entries {
-		if e := &m.Entries[i]; e.carriesChange() && e.Name != "" && c.change == (Version{}) && !c.broken.old {
+		if e := &m.Entries[i]; e.carriesChange() && e.Name != "" && c.change == (Version{}) {
 			c.learnAcked(m.Acked, parseChange(e.Name))
 		}
 	}
 }
 
-// carriesChange reports whether the Name of an entry is the change that [Message.Acked] restates. Earlier releases ignore that field in
-// these entries, whereas they would drop a message with a new one.
+// carriesChange reports whether the Name of an entry is the change that [Message.Acked] restates.
 func (e *Entry) carriesChange() bool {
 	return e.Group == 0 && (e.Kind == Request || e.Kind == Probe) || e.Kind == Refused && e.Reason == OldVersion
 }
 
 // addChange adds to entries the change that acked restates, if this node knows it.
 func (c *Core) addChange(entries []Entry, acked Version) {
-	if c.change == (Version{}) || acked != c.acked || c.broken.old {
+	if c.change == (Version{}) || acked != c.acked {
 		return
 	}
 	for i := range entries {

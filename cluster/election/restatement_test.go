@@ -13,20 +13,17 @@ func TestVotersStoreChange(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		then    Version // acknowledged afterwards
-		oldW    bool
 		reports bool
 	}{
 		{name: "only a takeover", reports: true},
 		{name: "a later change", then: Version{6, 2}},
-		{name: "a later takeover by an earlier release", then: Version{7, 1}},
-		{name: "a voter of an earlier release", oldW: true},
+		{name: "a later takeover whose change is unknown", then: Version{7, 1}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cfgs := three()
 			cfgs[2].Durable = true
 			n := newNet(t, cfgs...)
 			witness := cfgs[2].Self
-			n.core(witness).broken.old = test.oldW
 			n.do(n.core("d2"), n.core("d2").SetStored(n.now, change))
 			n.run(time.Second)
 			n.want("g", "d1")
@@ -34,9 +31,7 @@ func TestVotersStoreChange(t *testing.T) {
 			n.do(n.core("d1"), n.core("d1").SetRestated(n.now, restated, change))
 			n.do(n.core("d1"), n.core("d1").SetAcknowledged(n.now, test.then))
 			n.run(n.now + time.Second)
-			if !test.oldW {
-				n.restart(witness)
-			}
+			n.restart(witness)
 			n.down["d1"] = true
 			n.run(n.now + 10*ms) // until its last messages are lost
 			n.down["d2"] = false

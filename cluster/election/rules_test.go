@@ -98,7 +98,7 @@ func TestPreempts(t *testing.T) {
 	n.want("g", "d1")
 }
 
-// HoldPreempt prevents a node from requesting a handover, however long it has been eligible; a group without a holder is taken over all the same.
+// HoldPreemptUntil prevents a node from requesting a handover, however long it has been eligible. It still takes a group without a holder.
 func TestHoldPreempt(t *testing.T) {
 	for _, cfgs := range [][]Config{three(), priorities()} {
 		cfgs[0].PreemptDelay = time.Second
@@ -107,14 +107,14 @@ func TestHoldPreempt(t *testing.T) {
 		n.do(d1, d1.SetEligible(n.now, "g", false, "test"))
 		n.run(3 * time.Second)
 		n.want("g", "d2")
-		n.do(d1, d1.HoldPreempt(n.now, true))
+		n.do(d1, d1.HoldPreemptUntil(n.now, Forever))
 		n.do(d1, d1.SetEligible(n.now, "g", true, ""))
 		n.run(n.now + 20*time.Second)
 		n.want("g", "d2")
-		n.do(d1, d1.HoldPreempt(n.now, false))
+		n.do(d1, d1.HoldPreemptUntil(n.now, 0))
 		n.run(n.now + 2*time.Second)
 		n.want("g", "d1")
-		n.do(d1, d1.HoldPreempt(n.now, true))
+		n.do(d1, d1.HoldPreemptUntil(n.now, Forever))
 		n.do(d1, d1.StepDown(n.now, "g", ""))
 		n.run(n.now + 3*time.Second)
 		n.want("g", "d2")

@@ -102,7 +102,6 @@ type electorate struct {
 	saving   VoterList // newest list that was returned to the caller for saving
 	forced   VoterList // the list that an operator has forced on this node
 	settled  string    // voters of the last list that was not being changed
-	hash     uint64    // hash of the configuration with this list, for releases that compare their files
 	old, new uint64    // bit v: Core.voters[v]
 }
 
@@ -127,12 +126,10 @@ func (c *Core) loadLists() {
 func (c *Core) setList(g int, l VoterList) {
 	e := &c.electorates[g]
 	e.list, e.old, e.new = l, c.voterSet(l.Old), c.voterSet(l.New)
-	e.hash = 0
 	if l.New == "" || l.Changing() {
 		e.settled = cmp.Or(e.settled, l.Old) // operators wait for the event, also if this node has started during the change
 		return
 	}
-	e.hash = c.cfg.hashWith(splitNames(l.New))
 	if e.settled != "" && e.settled != l.New {
 		c.out.Events = append(c.out.Events, Event{Kind: VotersChanged, Group: c.groups[g], Why: joinWithSpaces(l.New) + " (were " + joinWithSpaces(e.settled) + ")"})
 	}
@@ -289,21 +286,6 @@ func (c *Core) rejectsList(e *Entry) bool {
 	return e.List != mine && !mine.older(e.List)
 }
 
-// inferList sets the list of an entry from an older release, which compares files, based on the hash. The entry gets no list if this voter
-// cannot vote for it.
-func (c *Core) inferList(m *Message, e *Entry) {
-	if !c.keepsLists() || m.Base != 0 {
-		return
-	}
-	switch mine := &c.electorates[e.Group]; {
-	case mine.list.New == "" && m.Hash == c.hash:
-		e.List = VoterList{Old: c.votersInFile, New: c.votersInFile}
-		e.Flags |= FlagInformed
-	case mine.hash != 0 && m.Hash == mine.hash:
-		e.List = mine.list
-	}
-}
-
 // As a candidate.
 
 // probeStarted sends a probe to the voters if one of them has just started, which its first request shows. Otherwise the director that
@@ -415,7 +397,7 @@ func (c *Core) mayChange(g int, wanted string) bool {
 	if len(e.list.New)+len(wanted) > maxListed || !c.savedBy(g, e.list) || !c.majority(next, c.votersThat(func(v int) bool { return c.hasGrantOf(g, v) })) {
 		return false
 	}
-	agreed := c.votersThat(func(v int) bool { return v == c.self || c.links[v].hash == c.hash && supportsLists(c.links[v].inc) })
+	agreed := c.votersThat(func(v int) bool { return v == c.self || c.links[v].hash == c.hash })
 	return c.broken.anyWanted || c.majority(e.new, agreed) && c.majority(next, agreed)
 }
 
@@ -486,37 +468,20 @@ func (c *Core) sameConfig(m *Message) bool {
 		return m.Hash == c.hash
 	case m.Base != 0:
 		return m.Base == c.base
-	case supportsLists(m.Inc) && m.Class == Ask: // the sender does not know yet that this node supports lists, too
-		return true
 	}
-	return c.knowsHash(m.Hash)
+	return supportsLists(m.Inc) && m.Class == Ask // a first contact; see formatFor
 }
 
-// knowsHash reports whether a hash from an older release, which compares files, matches the list in this node's file or one in force.
-func (c *Core) knowsHash(hash uint64) bool {
-	return hash == c.hash || slices.ContainsFunc(c.electorates, func(e electorate) bool { return e.hash == hash })
-}
-
-// setFormat selects the message format that the receiver supports, based on its incarnation. hash is the configuration hash of the
-// receiver, if known; older releases compare it.
-func (c *Core) setFormat(m *Message, inc, hash uint64) {
-	if !c.keepsLists() || c.cfg.Mode == PriorityMode {
-		return
-	}
-	if !supportsLists(inc) {
-		if hash != 0 && c.knowsHash(hash) {
-			m.Hash = hash
-		}
-		return
-	}
-	m.Base = c.base
-	if supportsIdentity(inc) {
-		m.Identity = c.identity
+// setFormat selects the message format for a receiver with an incarnation.
+func (c *Core) setFormat(m *Message, inc uint64) {
+	if c.keepsLists() && c.cfg.Mode == LeaseMode && supportsLists(inc) {
+		m.Base, m.Identity = c.base, c.identity
 	}
 }
 
-// formatFor returns the incarnation of voter v, which determines the format of messages to it. A voter that has not answered for a while
-// may have been replaced by an older release.
+// formatFor returns the incarnation of voter v, which determines the format of messages to it. It is 0 for a voter that has not answered
+// recently, which makes the request a first contact: the voter only offers a session, and the candidate compares the settings in that
+// answer.
 func (c *Core) formatFor(v int) uint64 {
 	if l := &c.links[v]; v == c.self || l.lastSeen > c.now-2*c.patience() {
 		return l.inc
@@ -526,17 +491,11 @@ func (c *Core) formatFor(v int) uint64 {
 
 // addLists adds the lists in force to entries if the receiver with that incarnation supports them.
 func (c *Core) addLists(entries []Entry, inc uint64) {
-	if !c.keepsLists() {
+	if !c.keepsLists() || !supportsLists(inc) {
 		return
 	}
 	for i := range entries {
 		e := &entries[i]
-		if !supportsLists(inc) {
-			if e.Reason == OldList {
-				e.Reason = OtherConfig
-			}
-			continue
-		}
 		mine := &c.electorates[e.Group]
 		switch e.Kind {
 		case Request, Probe:
@@ -557,8 +516,10 @@ func (c *Core) addLists(entries []Entry, inc uint64) {
 // listCapable is an incarnation of a node that supports lists of voters.
 const listCapable uint64 = 2
 
-// supportsLists reports whether the node with that incarnation supports lists of voters: its incarnation is even. Releases before 0.3
-// have odd ones.
+// supportsLists reports whether the node with that incarnation supports lists of voters: its incarnation is even. Nodes in
+// PriorityMode have odd ones.
+//
+// Remnant of 0.10: it exchanges lists only with nodes whose incarnation is even.
 func supportsLists(inc uint64) bool { return inc != 0 && inc&1 == 0 }
 
 // hash is equal on nodes whose files specify the same voters, lease, groups and mode.

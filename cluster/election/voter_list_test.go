@@ -97,44 +97,6 @@ func (p *player) replaceVoter() {
 	}
 }
 
-// Nodes of a release that compares files are upgraded one after the other, in any order, without interrupting the service. Then a voter can be replaced.
-func TestUpgrade(t *testing.T) {
-	for _, order := range [][3]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
-		p := play(t, exploration{released: true, files: [maxNodes]string{oldVoters, oldVoters, oldVoters}})
-		for _, i := range order {
-			if p.serves(int(i)) {
-				p.then(stepDown, i, 1)
-			}
-			p.then(edit, i, 4)
-		}
-		if p.listed(oldVoters, 0, 1, 2); p.gap > 0 {
-			t.Errorf("%v: no active director for %v", order, p.gap)
-		}
-		if l := p.nodes[2].list; l.Epoch <= 1 {
-			t.Errorf("%v: no director has ordered the list: %+v", order, l)
-		}
-		if p.serves(1) { // as replaceVoter expects
-			p.then(stepDown, 1, 2)
-		}
-		p.files = [maxNodes]string{}
-		p.replaceVoter()
-	}
-}
-
-// An upgrade and a new list at the same time may interrupt the service, but there are never two active directors.
-func TestUpgradeWithNewList(t *testing.T) {
-	p := play(t, exploration{released: true})
-	p.then(startNew, 3, 20)
-	p.then(edit, 1, 20)
-	if p.safe(); p.gap > 0 {
-		t.Errorf("no active director for %v", p.gap)
-	}
-	p.then(edit, 2, 20)
-	p.then(edit, 0, 20)
-	p.safe()
-	p.listed(newVoters, 0, 1, 3)
-}
-
 // A voter that has failed can be replaced in the same way.
 func TestLostVoterReplaced(t *testing.T) {
 	p := play(t, exploration{})

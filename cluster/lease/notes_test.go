@@ -42,24 +42,27 @@ func TestNotes(t *testing.T) {
 	read("after a restart", "", r)
 	read("after a reboot", "another", election.Record{Until: 3 * time.Second, Lease: 3 * time.Second, Acked: v, Change: change})
 
-	// The previous release only knows one of the files.
+	// The first releases store only the time, in another file.
 	old := open("")
-	if b, err := os.ReadFile(old.path); err != nil || string(b) != fmt.Sprintf("%s %d\n", old.boot, r.Until) {
-		t.Errorf("the release before finds %q, %v", b, err)
-	}
 	write := func(path, text string) {
 		t.Helper()
 		filetest.Write(t, path, text)
 	}
+	write(old.path, fmt.Sprintf("%s %d\n", old.boot, r.Until))
+	read("release 0.10 has written both files", "", r)
 	write(old.path, fmt.Sprintf("%s %d\n", old.boot, r.Until+time.Second))
-	read("the release before has run meanwhile", "",
+	read("such a release has run meanwhile", "",
 		election.Record{Until: r.Until + time.Second, Lease: election.LongestLease, Acked: v, Change: change})
 	read("and the machine was started", "another",
 		election.Record{Until: election.LongestLease, Lease: election.LongestLease, Acked: v, Change: change})
 	if err := os.Remove(old.granted); err != nil {
 		t.Fatal(err)
 	}
-	read("only the release before has run", "", election.Record{Until: r.Until + time.Second, Lease: election.LongestLease})
+	read("only such a release has run", "", election.Record{Until: r.Until + time.Second, Lease: election.LongestLease})
+	if err := open("").write(r); err != nil {
+		t.Fatal(err)
+	}
+	read("a new record replaces that file", "", r)
 
 	for _, path := range []string{old.path, old.granted} {
 		if err := open("").write(r); err != nil {
