@@ -26,8 +26,7 @@ func (n *Node) Retract(name, key string) error {
 	return n.overrideRecords(name, tombstoneLife, func(tombstone entry) { n.overrideLocked(recordID{name, key}, tombstone) })
 }
 
-// Forget removes a node that is not alive from the members of all nodes, with its records. Nodes of earlier releases remove the records,
-// and list it as having left.
+// Forget removes a node that is not alive from the members of all nodes, with its records.
 func (n *Node) Forget(name string) error {
 	return n.overrideRecords(name, forgetLife, func(tombstone entry) {
 		start := tombstone.version.Epoch

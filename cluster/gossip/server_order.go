@@ -10,7 +10,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 )
 
-// A shortened record has two more kinds of keys in [Routing].Order, which earlier releases ignore.
+// A shortened record has two more kinds of keys in [Routing].Order.
 const (
 	// digestPrefix precedes each digest in a key that lists several services with the same order.
 	digestPrefix = "#"
@@ -18,12 +18,8 @@ const (
 	partialOrder = "partial"
 )
 
-const (
-	// maxOrderBytes limits the order in a shortened record.
-	maxOrderBytes = cluster.MaxValue / 2
-	// Earlier releases silently omit further services once the number of real servers is in this range.
-	minTruncated, maxTruncated = 1024, 1279
-)
+// maxOrderBytes limits the order in a shortened record.
+const maxOrderBytes = cluster.MaxValue / 2
 
 // OrderOf returns the real servers of a service in the order in which they were added; nil for the order of their addresses. known is false
 // if the service may have been omitted.
@@ -31,16 +27,14 @@ func (r *Routing) OrderOf(service string) (servers []string, known bool) {
 	if servers := r.Order[service]; servers != nil {
 		return servers, true
 	}
-	digest, listed := serviceDigest(service), 0
+	digest := serviceDigest(service)
 	for key, servers := range r.Order {
-		if !strings.HasPrefix(key, digestPrefix) {
-			listed += len(servers)
-		} else if strings.Contains(key, digest) {
+		if strings.HasPrefix(key, digestPrefix) && strings.Contains(key, digest) {
 			return servers, true
 		}
 	}
 	_, partial := r.Order[partialOrder]
-	return nil, !partial && (listed < minTruncated || listed > maxTruncated)
+	return nil, !partial
 }
 
 func serviceDigest(service string) string {

@@ -17,7 +17,7 @@ func TestOrderOfManyServices(t *testing.T) {
 		all, complete         bool
 	}{
 		{"a small site", 10, 10, 10, true, true},
-		{"truncated by an earlier release", 1000, 103, 1, true, false},
+		{"a thousand real servers", 1000, 103, 1, true, true},
 		{"a few pools", 1000, 1000, 5, true, true},
 		{"a pool for each service", 1000, 1000, 1000, false, false},
 		{"little room", 4600, 1000, 1, false, false},

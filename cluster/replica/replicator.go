@@ -304,7 +304,7 @@ func (r *Replicator) order(ctx context.Context, prepare func(Log) (Log, Entry, b
 	res, err := r.distribute(ctx, e)
 	res.Change, res.Unchanged = e.Change, unchanged
 	if r.opts.Leaseless && unchanged && r.Log().Acked() == e.Version {
-		return res, nil // directors of earlier releases may reject its old epoch, although they have it
+		return res, nil // other directors may reject its old epoch, although they have it
 	}
 	if err != nil {
 		return res, err
