@@ -222,11 +222,7 @@ func testFormerRelease(t *testing.T, directors int, limit time.Duration) {
 			c.operation("rollback "+flags, limit, func() {
 				c.shell("helm rollback drover 1 -n drover %s", flags)
 				c.awaitRollout()
-				pods := len(c.nodes)
-				if _, err := os.Stat(former + "/chart/templates/legacy.yaml"); err != nil { // release 0.7 has no spares
-					pods = directors
-				}
-				c.await("the pods", fmt.Sprintf(`^(pod/\S+\s*){%d}$`, pods), c.kubectl("get pods -o name"))
+				c.await("the pods", fmt.Sprintf(`^(pod/\S+\s*){%d}$`, len(c.nodes)), c.kubectl("get pods -o name"))
 				c.expect("the key, the address and the data directory are kept", "true", fmt.Sprint(identity() == before))
 			})
 		}

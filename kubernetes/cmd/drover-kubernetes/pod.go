@@ -50,9 +50,6 @@ func runContainer(ctx context.Context, name string, c *config.Config, log *slog.
 	case "director":
 		return pod.RunDirector(ctx, kubernetes, values, log)
 	}
-	if values.Port == 0 { // the chart of release 0.7
-		values.Port, _ = strconv.Atoi(strings.TrimPrefix(c.Listen, ":"))
-	}
 	monitor, err := pod.NewMonitor(kubernetes, values, log)
 	if err != nil {
 		return err

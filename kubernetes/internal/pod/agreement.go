@@ -24,9 +24,7 @@ func (s *supervisor) agree(ctx context.Context) (*record, error) {
 		s.retryAt = time.Time{}
 	}
 	s.values = values
-	if values.legacyChart() {
-		return s.followLegacyChart(ctx)
-	} else if secretErr != nil {
+	if secretErr != nil {
 		return nil, secretErr
 	}
 	p, err := s.newPlanner(reading, secret)

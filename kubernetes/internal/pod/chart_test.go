@@ -144,7 +144,7 @@ func TestChart(t *testing.T) {
 			data := objects["ConfigMap/lb"].(*corev1.ConfigMap).Data
 			v, decoder := &Values{settings: data["kubernetes.yaml"]}, json.NewDecoder(strings.NewReader(data["values.json"]))
 			decoder.DisallowUnknownFields()
-			if err := errors.Join(decoder.Decode(v), newRecord().acceptValues(v)); err != nil || v.legacyChart() {
+			if err := errors.Join(decoder.Decode(v), newRecord().acceptValues(v)); err != nil {
 				t.Errorf("the pods reject the values: %v", err)
 			}
 			compareWithHelm(t, required+row.values, objects)
@@ -152,24 +152,19 @@ func TestChart(t *testing.T) {
 	}
 }
 
-func TestChartKeepsVotersForFormerPods(t *testing.T) {
-	for _, row := range []struct {
-		name, previous string
-		updated        int
-		voters, hook   bool
-	}{
-		{"the first upgrade", `{"nodes": ["a"]}`, 3, true, true},
-		{"a stalled rollout", `{"nodes": ["a"], "directorNodes": []}`, 1, true, false},
-		{"a complete rollout", `{"nodes": ["a"], "directorNodes": []}`, 3, false, false},
+// Only the values of release 0.7 lack directorNodes.
+func TestChartCopiesSecretOfFirstRelease(t *testing.T) {
+	for previous, want := range map[string]bool{
+		`{"nodes": ["a"]}`:                      true,
+		`{"nodes": ["a"], "directorNodes": []}`: false,
+		`{"directorNodes": []}`:                 false,
 	} {
 		manifests, _ := renderChart(t, "image: drover\naddresses: 10.0.0.128/28\n", map[string]mapping{
-			"ConfigMap": {"data": mapping{"values.json": row.previous}},
+			"ConfigMap": {"data": mapping{"values.json": previous}},
 			"Secret":    {"metadata": mapping{"uid": "uid"}, "data": mapping{clusterKey: "a2V5"}},
-			"DaemonSet": {"status": mapping{"desiredNumberScheduled": 3, "updatedNumberScheduled": row.updated}},
 		})
-		_, hook := lintManifests(t, manifests)["Secret/lb-directors"]
-		if voters := strings.Contains(manifests, `\"nodes\":[\"a\"]`); voters != row.voters || hook != row.hook {
-			t.Errorf("%s: got voters %t and a hook %t, want %t and %t", row.name, voters, hook, row.voters, row.hook)
+		if _, hook := lintManifests(t, manifests)["Secret/lb-directors"]; hook != want {
+			t.Errorf("after the values %s: got a hook %t, want %t", previous, hook, want)
 		}
 	}
 }

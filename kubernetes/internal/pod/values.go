@@ -15,12 +15,10 @@ import (
 
 // Values are the values of the chart that the pods read.
 type Values struct {
-	Namespace string   `json:"namespace"`
-	Release   string   `json:"secret"` // also the name of the ConfigMap and the DaemonSet
-	Addresses []string `json:"addresses"`
-	Nodes     []string `json:"directorNodes"` // the nodes that should run directors; empty if the pods choose them
-	// LegacyNodes has the voters for the pods of release 0.7.
-	LegacyNodes  []string          `json:"nodes"`
+	Namespace    string            `json:"namespace"`
+	Release      string            `json:"secret"` // also the name of the ConfigMap and the DaemonSet
+	Addresses    []string          `json:"addresses"`
+	Nodes        []string          `json:"directorNodes"` // the nodes that should run directors; empty if the pods choose them
 	NodeSelector map[string]string `json:"nodeSelector"`
 	// DirectorAddresses has the addresses for the directors that have none yet. By default, they are taken from Addresses.
 	DirectorAddresses []string `json:"directorAddresses"`
@@ -51,9 +49,6 @@ func (v *Values) current(ctx context.Context, c Cluster) (*Values, error) {
 	out.Namespace = v.Namespace
 	return out, nil
 }
-
-// legacyChart reports whether the chart of release 0.7 has written the values.
-func (v *Values) legacyChart() bool { return v.Nodes == nil && len(v.LegacyNodes) > 0 }
 
 // recordName returns the name of the Secret that the pods create.
 func (v *Values) recordName() string { return v.Release + "-directors" }
