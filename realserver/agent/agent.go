@@ -79,7 +79,6 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 		addressTimeout = gossip.Stranded(m.node, o.Notifier.Waiting)
 	}
 	tunnels := tunnel.New(filepath.Join(dir, "gue-ports.json"))
-	defer tunnels.Leave(o.Log)
 	prover := arpproof.New(o.Log)
 	defer prover.Close()
 	a, err := realserver.New(realserver.Options{

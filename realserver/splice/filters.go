@@ -54,7 +54,7 @@ func (f *filters) close(h *tcfilter.Host, keep bool) error {
 	var errs []error
 	for i := range f.sets {
 		if keep {
-			errs = append(errs, f.sets[i].Leave(h))
+			f.sets[i].Close()
 			continue
 		}
 		_, failed := f.sets[i].Apply(h, nil)

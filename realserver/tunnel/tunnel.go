@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"path/filepath"
@@ -89,18 +88,6 @@ func (d *Decapsulator) Apply(t *realserver.Tunnels) realserver.TunnelReport {
 	p.applyPorts(t)
 	d.idle, d.failed = len(t.List) == 0 && p.report.Err == nil, maps.Clone(p.report.Failed)
 	return p.report
-}
-
-// Leave prepares the filters that stay after the process has stopped for a successor of any version.
-func (d *Decapsulator) Leave(log *slog.Logger) {
-	h, err := tcfilter.Connect()
-	if err == nil {
-		err = errors.Join(d.admit.Leave(h), d.clamp.Leave(h))
-		h.Close()
-	}
-	if err != nil {
-		log.Warn("the tunnels lack filters until the next start", "error", err)
-	}
 }
 
 // clampMSS limits the MSS of connections to the VIPs on all interfaces through which replies may leave.
