@@ -166,7 +166,7 @@ tests:
           - {labels: '{alertname="DroverRequestsFail", job="a", route="www"}', value: 1}
   - interval: 1m
     input_series:
-      # Standalone distributors. The first has a good certificate for 24 hours, and the last two are of release 0.7.
+      # Standalone distributors. The first has a good certificate for 24 hours, and the last has a verdict without a problem.
       - {series: 'drover_distributor_certificate_expiry_timestamp_seconds{job="good", name="www"}', values: 86400x20}
       - {series: 'drover_distributor_verdict{job="good"}', values: 0x20}
       - {series: 'drover_distributor_verdict{job="soon"}', values: 1x20}
@@ -174,8 +174,7 @@ tests:
       - {series: 'drover_distributor_verdict{job="bad"}', values: 2x20}
       - {series: 'drover_distributor_problems{job="bad", severity="critical", code="certificate_expired"}', values: 1x20}
       - {series: 'drover_distributor_problems{job="bad", severity="degraded", code="certificate_order_failed"}', values: 2x20}
-      - {series: 'drover_distributor_verdict{job="old1"}', values: 1x20}
-      - {series: 'drover_distributor_verdict{job="old2"}', values: 2x20}
+      - {series: 'drover_distributor_verdict{job="unexplained"}', values: 2x20}
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 18m
@@ -184,8 +183,7 @@ tests:
           - {labels: '{alertname="DroverCertificateExpires", job="bad"}', value: 1}
           - {labels: '{alertname="DroverCritical", job="bad", code="certificate_expired"}', value: 1}
           - {labels: '{alertname="DroverDegraded", job="bad", code="certificate_order_failed"}', value: 1}
-          - {labels: '{alertname="DroverDegraded", job="old1"}', value: 1}
-          - {labels: '{alertname="DroverCritical", job="old2"}', value: 1}
+          - {labels: '{alertname="DroverCritical", job="unexplained"}', value: 1}
   - interval: 1m
     input_series:
       # Of three certificates, one is in its last days, one has ten days left, and one is good for 24 hours.
