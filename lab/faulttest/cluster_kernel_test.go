@@ -189,11 +189,6 @@ func newCluster(t *testing.T, s shape) *cluster {
 	c.watchARP(sourceVIP, 40*time.Millisecond)
 	c.startDaemons(c.initialSpec())
 	c.awaitSetup("the first source", func(context.Context) error { return c.clients.source.write(c.members[0]) })
-	if s.former != "" && s.mode == priorityMode { // older directors serve the first VIP of a group only after a restart
-		for _, h := range c.directors() {
-			h.restart()
-		}
-	}
 	c.awaitSetup("convergence", c.clients.checkConverged)
 	c.awaitSetup("service", c.checkService)
 	return c

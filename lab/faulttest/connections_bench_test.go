@@ -22,7 +22,6 @@ var (
 	lease          = flag.String("lease", "default", "the lease of the directors, at most 10s")
 	advertInterval = flag.Duration("advert", 100*time.Millisecond, "advert_int of keepalived")
 	aftermath      = flag.Duration("aftermath", 10*time.Second, "how long the measurement continues after the recovery")
-	promoteWaits   = flag.Bool("promote-waits", true, "pass --wait to drover promote, which has it since 0.6.0")
 )
 
 const (

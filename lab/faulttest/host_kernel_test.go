@@ -94,9 +94,6 @@ func (h *host) program() string {
 	return "director"
 }
 
-// usesShortcut reports whether the file of the daemon has director.shortcut, which former programs reject.
-func (h *host) usesShortcut() bool { return *shortcut && h.director && h.programs == h.c.programs }
-
 // configure writes the file of the daemon, with the voters that the cluster should have.
 func (h *host) configure() {
 	text := fmt.Sprintf("pool: [web, %s]\ndrain: 0s\n", h.name)
@@ -106,7 +103,7 @@ func (h *host) configure() {
 	if h.director {
 		text = fmt.Sprintf("director:\n  interface: eth%d\n  socket: %s\n", min(h.c.uplinks, 1), h.path("socket"))
 	}
-	if h.usesShortcut() {
+	if h.director && *shortcut {
 		text += "  shortcut: true\n"
 	}
 	if h.director && h.c.hooks {

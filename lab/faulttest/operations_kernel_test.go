@@ -135,14 +135,7 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	order = append(order, shuffled(rng, c.servers())...)
 	for _, h := range order {
 		c.traffic.closeSome()
-		if c.shared && h.programs != c.programs && c.holdsVIP(h) {
-			c.vacateBeforeUpgrade(h)
-		}
-		usedShortcut := h.usesShortcut()
 		h.programs = c.programs
-		if h.usesShortcut() != usedShortcut {
-			h.configure()
-		}
 		h.restart()
 		c.await("the return of "+h.name, c.checkCaughtUp)
 		c.exposed = nil // the daemon is back, so it excuses nothing
@@ -150,23 +143,6 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	c.markReplicated()
 	return fmt.Sprint(order)
 }
-
-// vacateBeforeUpgrade follows docs/operations.md for an earlier director that is also a real server. It only suppresses the resets of
-// its host while it runs.
-func (c *cluster) vacateBeforeUpgrade(h *host) {
-	other := c.directors()[slices.IndexFunc(c.directors(), func(d *host) bool { return d != h })]
-	c.prepare("move the VIPs from "+h.name, func() error {
-		c.operate(h, "promote", other.name)
-		c.commands.Wait()
-		time.Sleep(4 * time.Second)
-		if c.holdsVIP(h) {
-			return fmt.Errorf("%s holds a VIP again", h)
-		}
-		return nil
-	})
-}
-
-func (c *cluster) holdsVIP(h *host) bool { return c.holder(vip) == h || c.holder(vip6) == h }
 
 // upgrade replaces the programs on all hosts.
 func (c *cluster) upgrade(rng *rand.Rand) string {

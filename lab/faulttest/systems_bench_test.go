@@ -84,7 +84,7 @@ func (drover) boot(h *host) {
 }
 
 func (drover) promote(_, standby *host) {
-	if *promoteWaits && !reliesOnAgents() {
+	if !reliesOnAgents() {
 		standby.insist("promote", "--wait", patience.String(), standby.name)
 	} else {
 		standby.insist("promote", standby.name)

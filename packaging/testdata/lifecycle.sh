@@ -48,14 +48,12 @@ confined() {
   done
 }
 diagnosed() { on "$1" drover doctor >/run/doctor 2>&1 && ! grep . /run/doctor || { cat /run/doctor; return 1; }; }
-if [ -z "$BEFORE" ]; then # an earlier version may fall short of this
-  confined
-  say "the doctor reports no problem"
-  for m in one two three; do until_ok diagnosed $m; done # synchronising the clocks takes a few seconds
-  for try in 1 2 3; do
-    for m in one two three; do diagnosed $m; done
-  done
-fi
+confined
+say "the doctor reports no problem"
+for m in one two three; do until_ok diagnosed $m; done # synchronising the clocks takes a few seconds
+for try in 1 2 3; do
+  for m in one two three; do diagnosed $m; done
+done
 say "a distributor with a privileged port, and a key that only root can read"
 dir=/run/machines/three/root
 mkdir -m 700 $dir/etc/tls
@@ -116,13 +114,11 @@ sleep 5
 kill -INT $connect $takeover
 wait $connect $takeover || true
 on one drover status
-if [ -z "$BEFORE" ]; then # an earlier version may not be able to hand over
-  say "the package has replaced the distributor without a restart of its unit"
-  test "$(distributor)" != "$before"
-  test "$(on three systemctl show --property NRestarts --value drover-distributor)" = 0
-  grep -q '"kind":"ok"' "$share/takeover.json"
-  test "$(grep -c '"kind":"\(fail\|broken\)"' "$share/takeover.json")" = 0
-fi
+say "the package has replaced the distributor without a restart of its unit"
+test "$(distributor)" != "$before"
+test "$(on three systemctl show --property NRestarts --value drover-distributor)" = 0
+grep -q '"kind":"ok"' "$share/takeover.json"
+test "$(grep -c '"kind":"\(fail\|broken\)"' "$share/takeover.json")" = 0
 
 say "the new distributor runs as its own user"
 on three systemctl restart drover-distributor

@@ -21,7 +21,7 @@ ip -n three address add 198.51.100.10/32 dev lo
 
 path() { ip -n router route show 198.51.100.10 | grep -q " 10.0.0.12 "; }
 pathless() { ! path; }
-established() { on two drover status | grep -E "10\.0\.0\.1 +established "; } # earlier versions have other columns
+established() { on two drover status | grep -E "10\.0\.0\.1 +established "; }
 speaker() { on two systemctl show --property MainPID --value drover-speaker; }
 
 install_release 1 two
@@ -39,7 +39,7 @@ services: [{name: web, address: 198.51.100.10, port: 80, checks: [tcp], real_ser
 Y
 until_ok path
 until_ok established
-[ -n "$BEFORE" ] || last_lines 1 on two systemd-analyze security --no-pager --threshold=49 drover-speaker
+last_lines 1 on two systemd-analyze security --no-pager --threshold=49 drover-speaker
 ip -n router monitor route >"$share/paths" &
 monitor=$!
 ip netns exec router "$drover" lab probe connect --target 198.51.100.10:80 --every 50ms --timeout 5s >"$share/routed.json" &
