@@ -77,14 +77,13 @@ func (g *vipGroups) hides(a netip.Addr) bool {
 // stopAccepting stops accepting packets for VIPs that a killed predecessor served without an interface and that are no longer anycast.
 // Otherwise this host would answer for them while another one holds them.
 func (g *vipGroups) stopAccepting(ctx context.Context) {
-	k, ok := g.kernel.(Acceptor)
-	if !ok || !g.opts.clustered() {
+	if !g.opts.clustered() {
 		return
 	}
-	list, err := k.Accepted(ctx)
+	list, err := g.kernel.Accepted(ctx)
 	for _, a := range list {
 		if GroupOf(vipAt(g.file, a)) != AnycastGroup {
-			err = errors.Join(err, k.Accept(ctx, a, false))
+			err = errors.Join(err, g.kernel.Accept(ctx, a, false))
 		}
 	}
 	if err != nil {

@@ -15,7 +15,13 @@ import (
 )
 
 // Syncer is the interface of the loop to the kernel's connection synchronisation.
-type Syncer interface{ handover.Syncer }
+type Syncer interface {
+	handover.Syncer
+	// SyncCounters returns the counters of a sync daemon; [errors.ErrUnsupported] without IPVS.
+	SyncCounters(ipvs.Daemon) (ipvs.SyncCounters, error)
+	// ProbeSync waits for a sync datagram of another host; see [ipvs.Client.ProbeSync]. The error is [errors.ErrUnsupported] without IPVS.
+	ProbeSync(ctx context.Context, d ipvs.Daemon, heartbeat bool) (received bool, err error)
+}
 
 // SyncMode selects the sync daemons that run.
 type SyncMode string

@@ -139,7 +139,7 @@ func (t *table) countOldPaths(ctx context.Context) {
 	if len(t.oldPaths.all) == 0 || t.oldPaths.reading {
 		return
 	}
-	if w, ok := t.opts.Witnesses.(interface{ Lacks() bool }); ok && w.Lacks() { // a path would appear unused
+	if t.opts.Witnesses.Lacks() { // a path would appear unused
 		t.oldPaths.timer.Reset(oldPathInterval)
 		return
 	}

@@ -11,13 +11,6 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// pathProber is a [Health] that probes new paths. With any other, real servers switch at once.
-type pathProber interface {
-	SetSpecWithPaths(*spec.Spec, map[ipvs.Key]health.PathChanges)
-}
-
-var _ pathProber = (*health.Engine)(nil)
-
 // paths has the changes of forwarding method, tunnel or port that are in progress, by service. It is immutable.
 //
 // A change starts when the path of a real server in the table differs from the specification. The table keeps the old path until the checks
@@ -326,7 +319,6 @@ func (p paths) withOldPaths(f *spec.File) *spec.File {
 
 // stepPaths advances the changes of path, given the table in the kernel. It reports whether the checks and kernel settings must follow.
 func (t *table) stepPaths(have plan.State) (changed bool) {
-	_, probes := t.opts.Health.(pathProber)
 	if t.file.Unknown || !t.read && len(have.Services) == 0 { // nothing is known that could end the changes of a predecessor
 		return false
 	}
@@ -335,7 +327,7 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 	settled := make(map[serverLists]bool) // services of a source share their lists
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
-		in := pathInputs{service: s, before: t.paths[s.Key], probed: probes && s.Checked()}
+		in := pathInputs{service: s, before: t.paths[s.Key], probed: s.Checked()}
 		in.ended = func(c *health.PathChange) bool { return t.oldPaths.ended(s.Key, c) }
 		if v := view[s.Key]; v != nil {
 			in.checked = v.Paths
@@ -367,11 +359,7 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 
 // sharePaths passes the specification with its changes of path to the checks and the kernel settings.
 func (t *table) sharePaths() {
-	if h, ok := t.opts.Health.(pathProber); ok {
-		h.SetSpecWithPaths(checkedSpec(t.file), t.paths)
-	} else {
-		t.opts.Health.SetSpec(checkedSpec(t.file))
-	}
+	t.opts.Health.SetSpecWithPaths(checkedSpec(t.file), t.paths)
 	if t.needSettings != nil {
 		t.needSettings(t.paths.withOldPaths(t.file))
 	}

@@ -12,8 +12,7 @@ import (
 )
 
 // Witnesses reach the nodes that know connections: the agents of real servers, and other directors. They pass what these report to
-// [Controller.CompareConnections]. No method may block. If they also have a method Restore with the argument of Ask, that is called instead
-// for real servers that have entered the table. An optional method Lacks reports that connections may still be missing here.
+// [Controller.CompareConnections]. No method may block.
 type Witnesses interface {
 	// Ask requests the sockets of real servers, and returns the servers that have a live agent.
 	Ask(servers []netip.Addr) map[netip.Addr]bool
@@ -21,12 +20,21 @@ type Witnesses interface {
 	Recovering() bool
 	// Fetched reports whether the other directors fetch the connections of this one when they take over.
 	Fetched() bool
+	// Restore requests the sockets of real servers that have returned to the table, to restore their connections.
+	Restore(servers []netip.Addr)
+	// Lacks reports whether the table of this director may lack connections that others know.
+	Lacks() bool
+	// FollowsBusyHolder reports whether this is a standby that would take over a busy site.
+	FollowsBusyHolder() bool
 }
 
 type noWitnesses struct{}
 
 func (noWitnesses) Ask([]netip.Addr) map[netip.Addr]bool { return nil }
 func (noWitnesses) Recovering() bool                     { return false }
+func (noWitnesses) Restore([]netip.Addr)                 {}
+func (noWitnesses) Lacks() bool                          { return false }
+func (noWitnesses) FollowsBusyHolder() bool              { return false }
 func (noWitnesses) Fetched() bool                        { return false }
 
 // CompareConnections returns a comparison that brings the kernel's table of connections in line with what other nodes report, and lets
@@ -142,13 +150,8 @@ func (t *table) recallAdded(ops []plan.Op, outcomes []outcome) {
 		return
 	}
 	t.added.add(servers)
-	if !t.vips.roleSet().anyActive() {
-		return
-	}
-	if w, ok := t.opts.Witnesses.(interface{ Restore([]netip.Addr) }); ok {
-		w.Restore(servers)
-	} else {
-		t.opts.Witnesses.Ask(servers)
+	if t.vips.roleSet().anyActive() {
+		t.opts.Witnesses.Restore(servers)
 	}
 }
 

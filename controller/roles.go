@@ -60,6 +60,8 @@ type Fence interface {
 	Set(interfaces []string, groups map[netip.Addr]string) error
 	// Repair attaches the fence again where it is missing, for example on an interface that was recreated.
 	Repair() error
+	// Err returns why the fence is not known to run on all interfaces; nil if it is. It does not block.
+	Err() error
 	// Drop blocks a group until its lease is extended.
 	Drop(group string) error
 	// Hush suppresses for d the TCP resets that this host itself sends from the VIPs of a group for connections that it does not know.

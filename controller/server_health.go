@@ -11,8 +11,8 @@ import (
 
 // Health decides which real servers get traffic; [health.Engine] implements it. Its methods do not block.
 type Health interface {
-	// SetSpec sets the servers to check. The controller does not modify s afterwards.
-	SetSpec(s *spec.Spec)
+	// SetSpecWithPaths sets the servers to check, and the new paths to probe. The controller modifies neither afterwards.
+	SetSpecWithPaths(s *spec.Spec, changes map[ipvs.Key]health.PathChanges)
 	// SetPath sets whether IPVS forwards packets that this host itself sends. It does not on a standby with net.ipv4.vs.backup_only=1,
 	// where a marked packet would go to the active director.
 	SetPath(viaVIP bool)
@@ -30,7 +30,8 @@ type Health interface {
 // noHealth considers all real servers healthy.
 type noHealth struct{}
 
-func (noHealth) SetSpec(*spec.Spec)       {}
+func (noHealth) SetSpecWithPaths(*spec.Spec, map[ipvs.Key]health.PathChanges) {}
+
 func (noHealth) SetPath(bool)             {}
 func (noHealth) SetLead(bool)             {}
 func (noHealth) Changed() <-chan struct{} { return nil }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
@@ -58,8 +57,7 @@ func (m *refreshMeter) step(sent float64, open uint64) float64 {
 
 // followSyncLoad counts dropped sync messages, and adapts their length to their number, until ctx ends.
 func (c *Controller) followSyncLoad(ctx context.Context) {
-	meter, ok := c.opts.Kernel.(conntable.SyncMeter)
-	if !ok || c.opts.Sync == nil {
+	if c.opts.Sync == nil {
 		return
 	}
 	var load syncLoad
@@ -70,7 +68,7 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 		if !c.table.hasServices() {
 			continue
 		}
-		now, err := meter.SyncCounters(daemon)
+		now, err := c.opts.Kernel.SyncCounters(daemon)
 		if err != nil {
 			continue // the passes report an IPVS that is missing
 		}
@@ -80,7 +78,9 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 		c.dropped.Add(uint64(uint32(now.Dropped - last.Dropped)))
 		switch {
 		case c.opts.Sync.MaxLen != 0:
-		case c.followsBusyHolder():
+		case c.opts.Witnesses.FollowsBusyHolder():
+			// It must start with long messages: a switch after the takeover would lose the ends of connections, which the table of the last
+			// holder would then revive.
 			load = syncLoad{rates: [5]float64{busyRate}, busy: true}
 		case !at.IsZero() && now.Scheduled >= last.Scheduled:
 			seconds := time.Since(at).Seconds()
@@ -94,13 +94,6 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 			c.switchSyncLength(ctx, load.busy)
 		}
 	}
-}
-
-// followsBusyHolder reports whether this is a standby that would take over a busy site. It must start with long messages: a switch after
-// the takeover would lose the ends of connections, which the table of the last holder would then revive.
-func (c *Controller) followsBusyHolder() bool {
-	w, ok := c.opts.Witnesses.(interface{ FollowsBusyHolder() bool })
-	return ok && w.FollowsBusyHolder()
 }
 
 // switchSyncLength restarts the master daemon, which discards the messages that it holds back. The connections of a long one

@@ -5,14 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // syncProbeInterval separates the heartbeats of a holder. Without them, idle connections would look like a blocked network.
 const syncProbeInterval = 2 * time.Second
-
-var _ conntable.SyncProber = (*ipvs.Client)(nil)
 
 // syncSilence measures for how long no sync datagram has arrived.
 type syncSilence struct {
@@ -22,12 +19,11 @@ type syncSilence struct {
 
 // followSyncSilence sends heartbeats and receives at most one datagram in each interval, until ctx ends.
 func (c *Controller) followSyncSilence(ctx context.Context) {
-	prober, ok := c.opts.Kernel.(conntable.SyncProber)
-	for ok && c.opts.Sync != nil && ctx.Err() == nil {
+	for c.opts.Sync != nil && ctx.Err() == nil {
 		interval, cancel := context.WithTimeout(ctx, syncProbeInterval)
 		if c.table.hasServices() {
 			daemon, holds := c.groups.syncSender()
-			received, err := prober.ProbeSync(interval, daemon, holds && c.table.connectionCount() > 0)
+			received, err := c.opts.Kernel.ProbeSync(interval, daemon, holds && c.table.connectionCount() > 0)
 			c.silence.probing.Store(err == nil)
 			if received || err != nil {
 				c.silence.intervals.Store(0)

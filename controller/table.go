@@ -37,6 +37,8 @@ const (
 type Table interface {
 	// Services lists the table in key order.
 	Services(ctx context.Context) ([]ipvs.ServiceEntry, error)
+	// ServicesByKey reads some services; see [ipvs.Client.ServicesByKey].
+	ServicesByKey(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error)
 	// Fingerprint usually changes when the table does; see [ipvs.Client.Fingerprint] for the exceptions.
 	Fingerprint(ctx context.Context) (uint64, error)
 	// Apply executes commands in order. It returns nil if all succeeded, otherwise one entry per command: nil or an error, which wraps a
@@ -44,6 +46,8 @@ type Table interface {
 	Apply(ctx context.Context, commands []ipvs.Command) []error
 	// Writes counts the commands that were sent to the kernel.
 	Writes() uint64
+	// OrdinaryWrites counts those of them that were sent one by one, through moby/ipvs.
+	OrdinaryWrites() uint64
 	// LoadScheduler loads the module of a scheduler. If ctx has ended, it only succeeds if the module is already loaded.
 	LoadScheduler(ctx context.Context, name string) error
 	LoadPE(ctx context.Context, name string) error

@@ -22,7 +22,7 @@ const maxRelistDelay = 5 * time.Second
 // programs in the remaining services are then found at the next tick, as they would be without that change.
 func (t *table) mayReadPartially() bool {
 	switch {
-	case t.opts.ServicesByKey == nil || !t.read || t.err != nil || t.want.Servers() < largeTable:
+	case !t.read || t.err != nil || t.want.Servers() < largeTable:
 		return false
 	case t.newFile && t.sameSpec && t.verified: // operators reload an unchanged file to have the table corrected
 		return false
@@ -96,7 +96,7 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	if len(keys) > maxPartial {
 		return st, false
 	}
-	entries, err := t.opts.ServicesByKey(ctx, slices.Collect(maps.Keys(keys)))
+	entries, err := t.opts.Kernel.ServicesByKey(ctx, slices.Collect(maps.Keys(keys)))
 	if err != nil {
 		return st, false // the listing reports the error
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,25 +27,17 @@ func manyServices(first string) string {
 	return text.String()
 }
 
-// startPartial starts a director that can read single services, and returns a function that counts its listings of the whole table.
-func startPartial(w *world, k *kerneltest.Kernel, text string) (listings func() int) {
-	var partial atomic.Int64
-	w.start(text, func(o *Options) {
-		o.ServicesByKey = func(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error) {
-			partial.Add(1)
-			all, err := k.Services(ctx)
-			return slices.DeleteFunc(all, func(e ipvs.ServiceEntry) bool { return !slices.Contains(keys, e.Key) }), err
-		}
-	})
-	time.Sleep(w.interval + time.Millisecond) // until the table has been verified
+// startPartial starts a director, and waits until it has verified the table, after which it can read single services.
+func startPartial(w *world, text string) {
+	w.start(text)
+	time.Sleep(w.interval + time.Millisecond)
 	w.status()
-	return func() int { return int(k.Lists()) - int(partial.Load()) }
 }
 
 func TestChangeOfLargeTableReadsOnlyItsServices(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		text := manyServices("10.0.0.1")
-		listings := startPartial(w, k, text)
+		startPartial(w, text)
 		// Another program has deleted the server that is about to be edited.
 		k.Hand(ipvs.DelDest(webKey, ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 80}))
 		for _, text := range []string{
@@ -56,10 +46,10 @@ func TestChangeOfLargeTableReadsOnlyItsServices(t *testing.T) {
 			strings.Replace(text, "port: 85", "port: 79", 1),
 			text,
 		} {
-			before := listings()
+			before := k.Lists()
 			w.reload(text)
-			if st := w.status(); !st.Healthy || listings() != before {
-				t.Errorf("%d listings, status %+v, errors %v", listings()-before, st.Reconcile, st.Errors)
+			if st := w.status(); !st.Healthy || k.Lists() != before {
+				t.Errorf("%d listings, status %+v, errors %v", k.Lists()-before, st.Reconcile, st.Errors)
 			}
 			w.wantTable(text)
 		}
@@ -89,7 +79,7 @@ func (h changingHealth) Changed() <-chan struct{} { return h.changed }
 // startSlow starts a director with a slow listing, and returns during the one that will find a manual edit.
 func startSlow(w *world, k *kerneltest.Kernel, h Health, text string) {
 	w.more = append(w.more, func(o *Options) { o.Kernel, o.Health = slowListing{k}, h })
-	startPartial(w, k, text)
+	startPartial(w, text)
 	other := webKey
 	other.Port = 85
 	k.Hand(ipvs.SetDest(other, dest(ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 85}, 9)))
@@ -143,7 +133,7 @@ func TestInterruptionsDoNotPreventRepair(t *testing.T) {
 
 func TestDrainInLargeTableCountsConnections(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
-		startPartial(w, k, manyServices("10.0.0.1"))
+		startPartial(w, manyServices("10.0.0.1"))
 		server := ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 80}
 		k.SetCounts(webKey, server, ipvs.Counts{Active: 3})
 		w.reload(manyServices("{address: 10.0.0.1, drain: true}"))
@@ -166,7 +156,7 @@ func TestManualEditIsCorrectedDespitePartialReads(t *testing.T) {
 	t.Run("constant changes", func(t *testing.T) {
 		fake(t, func(w *world, k *kerneltest.Kernel) {
 			text := manyServices("10.0.0.1")
-			startPartial(w, k, text)
+			startPartial(w, text)
 			k.Hand(ipvs.SetDest(other, manual))
 			for i := range 6 {
 				text = manyServices(fmt.Sprintf("{address: 10.0.0.1, weight: %d}", 2+i))
@@ -179,7 +169,7 @@ func TestManualEditIsCorrectedDespitePartialReads(t *testing.T) {
 	t.Run("unchanged file", func(t *testing.T) {
 		fake(t, func(w *world, k *kerneltest.Kernel) {
 			text := manyServices("10.0.0.1")
-			startPartial(w, k, text)
+			startPartial(w, text)
 			k.Hand(ipvs.SetDest(other, manual))
 			w.reload(text)
 			w.wantTable(text)

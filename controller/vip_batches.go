@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/controller/kernel"
-	"github.com/drover-lb/drover/controller/vipbatch"
 )
 
 func addressesOf(list []*vip) []kernel.Held {
@@ -18,7 +17,7 @@ func addressesOf(list []*vip) []kernel.Held {
 
 // addAll adds VIPs in batches, and announces each batch before it adds the next. The caller announces the last one.
 func (s *vips) addAll(ctx context.Context, list []*vip) {
-	size, unannounced := vipbatch.Size(len(list)), 0
+	size, unannounced := kernel.BatchSize(len(list)), 0
 	for len(list) > 0 {
 		if unannounced >= size {
 			s.added()
@@ -40,7 +39,7 @@ func (s *vips) addBatch(ctx context.Context, batch []*vip) {
 		s.withdrawAll(ctx, batch)
 		return
 	}
-	errs := vipbatch.Add(ctx, s.kernel, addressesOf(batch), life)
+	errs := s.kernel.Renew(ctx, addressesOf(batch), life)
 	if !s.leased(group) { // the process may have been suspended since the first check
 		s.withdrawAll(ctx, batch)
 		return
@@ -61,7 +60,7 @@ func (s *vips) addBatch(ctx context.Context, batch []*vip) {
 // withdrawAll is withdraw for many VIPs.
 func (s *vips) withdrawAll(ctx context.Context, list []*vip) {
 	list = slices.DeleteFunc(slices.Clone(list), func(v *vip) bool { return v.index == 0 && s.withdraw(ctx, v) })
-	for i, err := range vipbatch.Remove(ctx, s.kernel, addressesOf(list)) {
+	for i, err := range s.kernel.DeleteAddresses(ctx, addressesOf(list)) {
 		v := list[i]
 		s.recordWithdrawal(v, s.recordRemoval(v.index, v.key.Prefix, err))
 	}

@@ -49,12 +49,7 @@ func (g *vipGroups) fenceError() error {
 }
 
 // fenceRuns reports whether the fence is known to run on all interfaces. It may have checked that since the last pass.
-func (g *vipGroups) fenceRuns() bool {
-	if f, ok := g.opts.Fence.(interface{ Err() error }); ok {
-		return f.Err() == nil
-	}
-	return g.opts.Fence != nil && g.fenceErr == nil
-}
+func (g *vipGroups) fenceRuns() bool { return g.opts.Fence != nil && g.opts.Fence.Err() == nil }
 
 // fencedInterface returns the interface on which the packets for a VIP arrive; "" if it is unknown.
 func fencedInterface(f *spec.File, k vipKey, group string) string {

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -18,11 +17,6 @@ import (
 
 // awaitPrimary is how long a director looks often for the address of the host, after a VIP has become the first one of its subnet.
 const awaitPrimary = 10 * time.Second
-
-// localRouter is a kernel that can order its local routes; see [kernel.Kernel.PreferLocalRoute].
-type localRouter interface {
-	PreferLocalRoute(ctx context.Context, a kernel.Held, primary netip.Addr) error
-}
 
 // balancedInSubnet returns the VIPs with services that can be secondary addresses.
 func balancedInSubnet(f *spec.File) (out []vipKey) {
@@ -119,12 +113,8 @@ func (s *vips) demote(ctx context.Context, v *vip) {
 }
 
 func (s *vips) preferLocalRoute(ctx context.Context, v *vip, primary netip.Addr) {
-	k, ok := s.kernel.(localRouter)
-	if !ok {
-		return
-	}
-	err := k.PreferLocalRoute(ctx, kernel.Held{Index: v.index, Prefix: v.key.Prefix}, primary)
-	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	err := s.kernel.PreferLocalRoute(ctx, kernel.Held{Index: v.index, Prefix: v.key.Prefix}, primary)
+	if err != nil {
 		s.log.Debug("programs on this host cannot use the VIP", "error", err)
 	}
 }

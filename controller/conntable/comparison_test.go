@@ -21,11 +21,11 @@ type slowKernel struct {
 	listings atomic.Int32
 }
 
-func (k *slowKernel) Connections(_ context.Context, f func(ipvs.Connection) error) (err error) {
+func (k *slowKernel) ConnectionOrigins(_ context.Context, f func(ipvs.Connection, bool) error) (err error) {
 	k.listings.Add(1)
 	for i := 0; err == nil && (i < k.size || k.size == 0); i++ {
 		time.Sleep(10 * time.Millisecond)
-		err = f(ipvs.Connection{Protocol: ipvs.TCP, Client: nthClient(i), Virtual: vip, Destination: server, State: halfClosed})
+		err = f(ipvs.Connection{Protocol: ipvs.TCP, Client: nthClient(i), Virtual: vip, Destination: server, State: halfClosed}, true)
 	}
 	return err
 }

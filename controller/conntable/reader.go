@@ -218,7 +218,7 @@ func (r *Reader) read(visitors []*visitor) {
 		return nil
 	}
 	if err == nil {
-		err = Origins(context.Background(), r.kernel, add)
+		err = r.kernel.ConnectionOrigins(context.Background(), add)
 	}
 	if err == nil {
 		flush()

@@ -3,7 +3,6 @@ package conntable
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"sync"
@@ -31,22 +30,13 @@ var fixedTimeouts = map[string]time.Duration{
 	"LISTEN":     2 * time.Minute,
 }
 
-// Kernel contains the kernel functions that a Table needs. If it also has the method Timeouts of [ipvs.Client], that replaces
-// [DefaultTimeouts].
+// Kernel contains the kernel functions that a Table needs.
 type Kernel interface {
-	Connections(ctx context.Context, f func(ipvs.Connection) error) error
+	// ConnectionOrigins lists the connections; see [ipvs.Client.ConnectionOrigins].
+	ConnectionOrigins(ctx context.Context, f func(c ipvs.Connection, synced bool) error) error
+	Timeouts(ctx context.Context) (ipvs.Timeouts, error)
 	Tell(ctx context.Context, d ipvs.Daemon, list []ipvs.Synced, own bool) error
 	Addresses(ctx context.Context) ([]kernel.Address, error)
-}
-
-// SyncMeter is an optional part of a [Kernel]; see [ipvs.Client.SyncCounters].
-type SyncMeter interface {
-	SyncCounters(ipvs.Daemon) (ipvs.SyncCounters, error)
-}
-
-// SyncProber is an optional part of a [Kernel]; see [ipvs.Client.ProbeSync].
-type SyncProber interface {
-	ProbeSync(ctx context.Context, d ipvs.Daemon, heartbeat bool) (received bool, err error)
 }
 
 // Route is the place of a connection in the services of a director.
@@ -124,14 +114,7 @@ func (t *Table) Timeouts(ctx context.Context) (ipvs.Timeouts, error) {
 func timeoutsOf(ctx context.Context, kernel Kernel) (ipvs.Timeouts, error) {
 	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
-	if k, ok := kernel.(interface {
-		Timeouts(context.Context) (ipvs.Timeouts, error)
-	}); ok {
-		if timeouts, err := k.Timeouts(ctx); !errors.Is(err, errors.ErrUnsupported) {
-			return timeouts, err
-		}
-	}
-	return DefaultTimeouts, nil
+	return kernel.Timeouts(ctx)
 }
 
 // timeout returns how long the kernel keeps an entry after its last packet.

@@ -25,9 +25,11 @@ type listing struct {
 
 func (l listing) Addresses(context.Context) ([]kernel.Address, error) { return nil, nil }
 
-func (l listing) Connections(_ context.Context, f func(ipvs.Connection) error) error {
+func (l listing) Timeouts(context.Context) (ipvs.Timeouts, error) { return DefaultTimeouts, nil }
+
+func (l listing) ConnectionOrigins(_ context.Context, f func(ipvs.Connection, bool) error) error {
 	for _, x := range l.entries {
-		if err := f(x); err != nil {
+		if err := f(x, true); err != nil {
 			return err
 		}
 	}
@@ -167,7 +169,7 @@ func TestClosingConnectionsAreBound(t *testing.T) {
 type scheduler struct{ recorder }
 
 func (s *scheduler) ConnectionOrigins(ctx context.Context, f func(ipvs.Connection, bool) error) error {
-	return s.Connections(ctx, func(c ipvs.Connection) error { return f(c, false) })
+	return s.recorder.ConnectionOrigins(ctx, func(c ipvs.Connection, _ bool) error { return f(c, false) })
 }
 
 // Sending an entry again can revive its connection, which only an agent that sees it can end.

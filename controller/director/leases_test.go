@@ -75,19 +75,6 @@ func TestAddressLifetimeFollowsGrowingLease(t *testing.T) {
 	})
 }
 
-// counting is a kernel with a write counter, like the one of package controller/kernel.
-type counting struct{ controller.Kernel }
-
-func (counting) OrdinaryWrites() uint64 { return 7 }
-
-// The metric for writes by moby/ipvs also works in a cluster.
-func TestOrdinaryWritesAreCounted(t *testing.T) {
-	var k controller.Kernel = leasedKernel{Kernel: counting{}}
-	if x, ok := k.(interface{ OrdinaryWrites() uint64 }); !ok || x.OrdinaryWrites() != 7 {
-		t.Error("the wrapper hides the counter of the kernel")
-	}
-}
-
 func TestLeaseChanged(t *testing.T) {
 	var events eventRecorder
 	d := &electionEvents{o: &clusterconf.Options{Lease: clusterconf.DefaultLease}, events: events.event}

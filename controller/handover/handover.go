@@ -27,6 +27,10 @@ type Syncer interface {
 	SetBackupOnly(on bool) error
 	// Connections lists the connections in the kernel.
 	Connections(ctx context.Context, f func(ipvs.Connection) error) error
+	// ConnectionOrigins is like Connections, and reports which entries a sync message has created.
+	ConnectionOrigins(ctx context.Context, f func(c ipvs.Connection, synced bool) error) error
+	// Timeouts returns the timeouts of idle connections.
+	Timeouts(ctx context.Context) (ipvs.Timeouts, error)
 	// Tell sends connections to the backup daemons. If own is set, that includes the backup daemon of this host.
 	Tell(ctx context.Context, d ipvs.Daemon, list []ipvs.Synced, own bool) error
 }
@@ -37,9 +41,10 @@ type Kernel interface {
 	// Link returns an interface by name; fs.ErrNotExist if it does not exist.
 	Link(ctx context.Context, name string) (kernel.Link, error)
 	Addresses(ctx context.Context) ([]kernel.Address, error)
-	SetAddress(ctx context.Context, index int, p netip.Prefix, lifetime time.Duration) error
-	// DeleteAddress removes an address; fs.ErrNotExist if it does not exist.
-	DeleteAddress(ctx context.Context, index int, p netip.Prefix) error
+	// Renew adds addresses or renews their lifetime, and returns an error for each.
+	Renew(ctx context.Context, addresses []kernel.Held, lifetime time.Duration) []error
+	// DeleteAddresses removes addresses, and returns an error for each; fs.ErrNotExist for one that is already absent.
+	DeleteAddresses(ctx context.Context, addresses []kernel.Held) []error
 }
 
 // Fence contains the functions of the lease fencing that a Handover needs.

@@ -1,7 +1,6 @@
 package handover
 
 import (
-	"context"
 	"encoding/binary"
 	"net/netip"
 	"slices"
@@ -12,11 +11,6 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/ipvs"
 )
-
-// Timer is a [Kernel] that returns its connection timeouts. For others, the defaults of Linux apply.
-type Timer interface {
-	Timeouts(ctx context.Context) (ipvs.Timeouts, error)
-}
 
 // Table returns the kernel's table of connections for the current services and roles. Any goroutine can use it. Its corrections stay on
 // this host, because other directors may know more.

@@ -70,13 +70,12 @@ func Run(ctx context.Context, opts Options) error {
 		process.LockProgram(slog.New(slog.DiscardHandler))
 	}
 
-	k, err := openKernel(ctx, file, log)
+	k, fastPath, err := openKernel(ctx, file, log)
 	if err != nil {
 		return err
 	}
 	defer k.Close()
-	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log)}
-	k = d.addShortcut(k, file)
+	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log), shortcut: fastPath}
 	d.events.Restore(opts.DataDir)
 	d.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	d.announcer, err = arp.NewAnnouncer(arp.Options{Log: log, Remind: arp.RouterRecovery,
@@ -176,8 +175,8 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 		Drained:   d.events.Drained,
 		Verified:  func(listing []ipvs.ServiceEntry) { d.watcher.OfferListing(listing) },
 	}
-	if withIPVS, ok := k.(shortcut.Kernel); ok {
-		o.ServicesByKey, o.Shortcut = withIPVS.ServicesByKey, d.shortcut
+	if d.shortcut != nil {
+		o.Shortcut = d.shortcut
 	}
 	return o, err
 }

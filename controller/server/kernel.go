@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/server/timeouts"
+	"github.com/drover-lb/drover/controller/shortcut"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -31,22 +32,25 @@ type hostKernel interface {
 	io.Closer
 }
 
-// openKernel connects to the kernel. If that has no IPVS and f has no services, it continues without IPVS, and records that in f.
-func openKernel(ctx context.Context, f *spec.File, log *slog.Logger) (hostKernel, error) {
+// openKernel connects to the kernel, and returns it as all other parts must use it: with the shortcut. If the kernel has no IPVS and f has
+// no services, it continues without IPVS and without a shortcut, and records that in f.
+func openKernel(ctx context.Context, f *spec.File, log *slog.Logger) (hostKernel, *shortcut.Shortcut, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	k, err := kernel.Open(ctx, log)
 	switch {
 	case err == nil:
-		return k, nil
+		s := shortcut.New(k, f.Cluster != nil, log.With("component", "shortcut"))
+		return shortcut.Kernel{Kernel: k, Shortcut: s}, s, nil
 	case !kernel.LacksIPVS(err) || len(f.Spec.Services) > 0:
-		return nil, err
+		return nil, nil, err
 	}
 	log.Info("running without IPVS: this director can hold VIPs, but cannot have services", "reason", err)
 	if err := disableIPVS(f, fmt.Errorf("%w; restart the director once IPVS is available", err)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return kernel.OpenWithoutIPVS(err, log)
+	without, err := kernel.OpenWithoutIPVS(err, log)
+	return without, nil, err
 }
 
 // disableIPVS adapts a file to a director that runs without IPVS, for the reason why. It returns an error if the file has services.

@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/shortcut"
 )
 
@@ -17,16 +15,6 @@ const (
 	shareJump     = 10
 	shareInterval = 10 * time.Second
 )
-
-// addShortcut creates the shortcut, and returns the kernel that all other parts must use.
-func (d *wiring) addShortcut(k hostKernel, f *spec.File) hostKernel {
-	withIPVS, ok := k.(*kernel.Kernel)
-	if !ok {
-		return k
-	}
-	d.shortcut = shortcut.New(withIPVS, f.Cluster != nil, d.Log.With("component", "shortcut"))
-	return shortcut.Kernel{Kernel: withIPVS, Shortcut: d.shortcut}
-}
 
 // runShortcut runs the shortcut until ctx ends, and publishes its state.
 func (d *wiring) runShortcut(ctx context.Context) {

@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// inspectDirector calls f with each syntax node of package director and the packages below it.
-func inspectDirector(t *testing.T, f func(file string, n ast.Node)) {
+// inspect calls f with each syntax node of the packages in a directory and below it, without their tests.
+func inspect(t *testing.T, dir string, f func(file string, n ast.Node)) {
 	t.Helper()
-	sourcesBelow(t, "controller/director", func(name, text string) {
+	sourcesBelow(t, dir, func(name, text string) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func mentions(e ast.Expr, name string) (found bool) {
 
 // The packages below director cannot import it, so only its own types need a test.
 func TestNoPartHoldsItsOwner(t *testing.T) {
-	inspectDirector(t, func(file string, n ast.Node) {
+	inspect(t, "controller/director", func(file string, n ast.Node) {
 		part, ok := n.(*ast.TypeSpec)
 		if !ok || path.Dir(file) != "controller/director" || part.Name.Name == "Director" {
 			return
@@ -90,7 +90,7 @@ func lateAssignments(f *ast.FuncDecl) (late []string) {
 func TestPartsGetTheirInputsAtConstruction(t *testing.T) {
 	const wiring, limit = "controller/director/wiring.go", 6
 	var functions, late []string
-	inspectDirector(t, func(file string, n ast.Node) {
+	inspect(t, "controller/director", func(file string, n ast.Node) {
 		if f, ok := n.(*ast.FuncDecl); ok && file == wiring {
 			functions, late = append(functions, f.Name.Name), append(late, lateAssignments(f)...)
 		}
@@ -106,7 +106,7 @@ func TestPartsGetTheirInputsAtConstruction(t *testing.T) {
 
 func TestPartsHaveFewMethods(t *testing.T) {
 	methods := make(map[string]int)
-	inspectDirector(t, func(file string, n ast.Node) {
+	inspect(t, "controller/director", func(file string, n ast.Node) {
 		if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil {
 			methods[path.Dir(file)+"."+strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")]++
 		}
