@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // Options apply to any change. The zero value is valid.
@@ -53,10 +53,11 @@ func (c *Client) Apply(ctx context.Context, specification []byte, o Options) (*R
 }
 
 func (c *Client) apply(ctx context.Context, specification []byte, verify time.Duration, o Options) (*Result, error) {
-	if !utf8.Valid(specification) { // encoding/json would replace the invalid bytes
-		return nil, errors.New("the specification is not UTF-8")
+	text, err := textfile.Decode(specification) // encoding/json would replace invalid bytes
+	if err != nil {
+		return nil, fmt.Errorf("invalid specification: %w", err)
 	}
-	in := admin.Change{Content: string(specification), KeepDrains: true, What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun,
+	in := admin.Change{Content: string(text), KeepDrains: true, What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun,
 		AllowRejection: o.AllowRejection, AllowOutage: o.AllowOutage, VerifySeconds: verify.Seconds()}
 	return c.change(ctx, http.MethodPut, "/v1/spec", in, o.DryRun)
 }

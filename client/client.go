@@ -1,6 +1,6 @@
 // Package client is the Go client for the common tasks at a Drover director: status, apply, verify, roll back and drain.
 //
-// It uses a director's socket, or HTTPS with a token or a client certificate, and imports only the standard library. With several
+// It uses a director's socket, or HTTPS with a token or a client certificate, and its only dependency is golang.org/x/text. With several
 // directors, a request goes to the next one if a director fails, but a change is never repeated if it may have been made: see
 // [ErrOutcomeUnknown]. Use keyed fields for all structs; later versions may add fields.
 package client

@@ -17,10 +17,11 @@ import (
 
 // The tests of the director's API use this package with a real director.
 
-func TestOnlyStandardLibrary(t *testing.T) {
+func TestFewDependencies(t *testing.T) {
+	const want = "phrase problem admin identifier transform encoding internal utf8internal runes unicode textfile certfile apiconn client"
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.Name}}{{end}}", ".").CombinedOutput()
-	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "phrase problem admin textfile certfile apiconn client" {
-		t.Errorf("got %s, %v", got, err)
+	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != want {
+		t.Errorf("got %s, %v; want only our own packages, and the Unicode decoder of golang.org/x/text", got, err)
 	}
 }
 

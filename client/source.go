@@ -2,13 +2,13 @@ package client
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"unicode/utf8"
 
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // Source has the VIPs and services that a program owns, and what it needs to choose them.
@@ -40,9 +40,10 @@ func (c *Client) Source(ctx context.Context, name string) (*Source, error) {
 // ApplySource replaces the VIPs and services of a source with YAML or JSON text. Unless ifVersion is "", that version must be in force.
 // If new VIPs are in use, nothing is changed, and [Error].AddressesInUse has them. It needs the role admin.
 func (c *Client) ApplySource(ctx context.Context, name string, content []byte, ifVersion string) (*Result, error) {
-	if !utf8.Valid(content) { // encoding/json would replace the invalid bytes
-		return nil, errors.New("the content is not UTF-8")
+	text, err := textfile.Decode(content) // encoding/json would replace invalid bytes
+	if err != nil {
+		return nil, fmt.Errorf("invalid content: %w", err)
 	}
-	in := admin.Change{Content: string(content), IfVersion: ifVersion}
+	in := admin.Change{Content: string(text), IfVersion: ifVersion}
 	return c.change(ctx, http.MethodPut, "/v1/sources/"+url.PathEscape(name), in, false)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/access/origin"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 //go:embed static
@@ -201,6 +202,9 @@ func (s *Site) change(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxChange))
+	if err == nil {
+		body, err = textfile.Decode(body)
+	}
 	if err != nil {
 		refuse(http.StatusBadRequest, "%v", err)
 		return

@@ -188,7 +188,7 @@ func TestApplyAcceptsCommonEncodings(t *testing.T) {
 		t.Errorf("exit status %d, %q, asked %q", status, errs, d.asked)
 	}
 	status, _, errs = drover(t.Context(), "vips: []\n# Gr\xf6\xdfe\nservices: []\n", "apply", "-f", "-")
-	if status != 2 || !strings.HasPrefix(errs, "standard input:2:5: is not UTF-8 ") || len(d.asked) != 1 {
+	if status != 2 || !strings.HasPrefix(errs, "standard input:2:5: is not UTF-8: ") || len(d.asked) != 1 {
 		t.Errorf("Latin-1: exit status %d, %q, asked %q", status, errs, d.asked)
 	}
 }

@@ -214,7 +214,7 @@ func parseSmallFile(kind, name string, content []byte) error {
 		}
 		return nil
 	}
-	text, _ := textfile.Decode(content) // ParseUsers reports the lines that are not UTF-8
+	text := textfile.DecodeAny(content) // ParseUsers reports the lines that are not UTF-8
 	_, invalid := access.ParseUsers(name, string(text), false)
 	var errs []error
 	for _, err := range invalid[:min(len(invalid), conf.MaxErrors)] {

@@ -10,8 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // Request is sent to both proxies.
@@ -33,7 +32,7 @@ var logged = regexp.MustCompile(`^(?:(\S+?)(?::\d+)? )?\S+ \S+ \S+ \[[^\]]*\] "(
 func Read(r io.Reader, base *url.URL, limit int) (*Requests, error) {
 	out := &Requests{}
 	seen := map[Request]bool{}
-	lines := bufio.NewScanner(transform.NewReader(r, unicode.BOMOverride(transform.Nop))) // a log can be too large for textfile.Decode
+	lines := bufio.NewScanner(textfile.NewReader(r))
 	lines.Buffer(nil, 1<<20)
 	for n := 1; lines.Scan() && len(out.List) < limit; n++ {
 		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))

@@ -16,14 +16,10 @@ const maxWord = 4096
 // Rules reads the input of -R: one command line per line, with words separated by blanks. The word "ipvsadm" is
 // ignored in every position. Comments and quotes are not supported: # is an argument like any other. A
 // byte-order mark at the start is recognized, and UTF-16 after it is decoded.
-type Rules struct {
-	r      *bufio.Reader
-	begun  bool
-	broken error // invalid encoding
-}
+type Rules struct{ r *bufio.Reader }
 
 // NewRules returns a reader for rules from r.
-func NewRules(r io.Reader) *Rules { return &Rules{r: bufio.NewReaderSize(r, 64<<10)} }
+func NewRules(r io.Reader) *Rules { return &Rules{r: bufio.NewReader(textfile.NewReader(r))} }
 
 // Next returns the words of the next line, or none for an empty one. At the end the error is io.EOF; for a word that is too long
 // it is an [*Error].
@@ -31,13 +27,6 @@ func NewRules(r io.Reader) *Rules { return &Rules{r: bufio.NewReaderSize(r, 64<<
 // As in the original, a last line without a newline is lost if it ends with two or more blanks,
 // and a word ends at a zero byte.
 func (r *Rules) Next() ([]string, error) {
-	if !r.begun {
-		r.begun = true
-		r.unmark()
-	}
-	if r.broken != nil {
-		return nil, r.broken
-	}
 	line, err := r.line()
 	if err != nil && (err != io.EOF || len(line) == 0) {
 		return nil, err
@@ -62,25 +51,6 @@ func (r *Rules) Next() ([]string, error) {
 }
 
 const blanks = " \t\r\n"
-
-// unmark decodes input that starts with a byte-order mark. It does not wait for more of other input, which may arrive line by line.
-func (r *Rules) unmark() {
-	if first, err := r.r.Peek(1); err != nil || !bytes.Contains([]byte("\xef\xfe\xff"), first) {
-		return
-	}
-	if first, err := r.r.Peek(3); err == nil && string(first) == "\xef\xbb\xbf" {
-		_, _ = r.r.Discard(3)
-		return
-	}
-	if first, _ := r.r.Peek(2); string(first) != "\xff\xfe" && string(first) != "\xfe\xff" {
-		return
-	}
-	b, err := textfile.ReadAll(r.r, "the text in UTF-16", maxBufferedRules)
-	if err == nil {
-		b, err = textfile.Decode(b)
-	}
-	r.r, r.broken = bufio.NewReader(bytes.NewReader(b)), err
-}
 
 // line reads a line of any length.
 func (r *Rules) line() ([]byte, error) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/ipvs/ipvsadm"
 )
@@ -64,11 +65,34 @@ func TestRules(t *testing.T) {
 	if _, err := readRules(strings.NewReader("-A " + strings.Repeat("x", maxWord+1) + "\n")); !errors.As(err, &e) || !e.Ends {
 		t.Error(err)
 	}
-	if lines, err := readRules(strings.NewReader("\xff\xfe-\x00C")); err == nil || lines != nil {
-		t.Errorf("half a character: %q, %v", lines, err)
-	}
 	if _, err := readRules(iotest.ErrReader(io.ErrUnexpectedEOF)); err != io.ErrUnexpectedEOF {
 		t.Error(err)
+	}
+}
+
+func TestRuleThatIsCutOffIsRejected(t *testing.T) {
+	const rule = "-a -t 192.0.2.10:80 -r 10.0.0.1:80 -g -w 100 -x 20\n"
+	whole := filetest.UTF16(rule)
+	for end := 3; end < len(whole); end += 2 {
+		lines, err := readRules(strings.NewReader(whole[:end]))
+		if err != nil || len(lines) != 1 {
+			t.Fatalf("%d bytes: %q, %v", end, lines, err)
+		}
+		if c, err := Parse(append([]string{"ipvsadm"}, lines[0]...), book{}); err == nil {
+			t.Errorf("%q became %+v", lines[0], c)
+		}
+	}
+}
+
+func TestRestoreRejectsDamagedInputBeforeItClearsTheTable(t *testing.T) {
+	for in, want := range map[string]string{
+		"-A -t 192.0.2.10:80\n\x00\x00":               "failed to read rules: line 2: has a zero byte",
+		filetest.UTF16("-A -t 192.0.2.10:80\n") + "-": "failed to read rules: line 2: has half a character",
+	} {
+		var errs strings.Builder
+		if status := RunRestore(nil, strings.NewReader(in), io.Discard, &errs); status == 0 || !strings.HasPrefix(errs.String(), want) {
+			t.Errorf("%q: status %d, %q", in, status, errs.String())
+		}
 	}
 }
 

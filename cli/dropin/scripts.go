@@ -48,15 +48,17 @@ func RunSave(args []string, stdout, stderr io.Writer) int {
 const maxBufferedRules = 256 << 20
 
 // RunRestore implements ipvsadm-restore: it deletes all services and creates the ones in its input, where
-// lines that start with # are ignored. It deletes nothing until it has read all rules. It ignores
-// its arguments.
+// lines that start with # are ignored. It deletes nothing until it has read all rules, or if they are not
+// text. It ignores its arguments.
 func RunRestore(_ []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	input, err := textfile.ReadAll(stdin, "standard input", maxBufferedRules)
+	if err == nil {
+		input, err = textfile.DecodeLenient(input)
+	}
 	if err != nil {
 		fmt.Fprintf(stderr, "failed to read rules: %v\n", err)
 		return statusFailed
 	}
-	input, _ = textfile.Decode(input) // the rules reject invalid input
 	var rules []byte
 	for line := range bytes.Lines(input) {
 		if line[0] != '#' {

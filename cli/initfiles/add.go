@@ -162,9 +162,9 @@ var poolForms = []struct {
 	pattern     *regexp.Regexp
 	replacement string
 }{
-	{regexp.MustCompile(`(?m)^(\x{feff}?pool:[ \t]*\[[^\]#]*[^\]#\s,])([\s,]*\])`), "${1}, NAME${2}"},
-	{regexp.MustCompile(`(?m)^(\x{feff}?pool:[ \t]+)([^\s#\[]+)`), "${1}[${2}, NAME]"},
-	{regexp.MustCompile(`(?m)^\x{feff}?pool:[^\r\n]*(?:(?:\r?\n[ \t]*(?:#[^\r\n]*)?)*(\r?\n[ \t]*- )[^\r\n]*)+`), "${0}${1}NAME"},
+	{regexp.MustCompile(`(?m)^(pool:[ \t]*\[[^\]#]*[^\]#\s,])([\s,]*\])`), "${1}, NAME${2}"},
+	{regexp.MustCompile(`(?m)^(pool:[ \t]+)([^\s#\[]+)`), "${1}[${2}, NAME]"},
+	{regexp.MustCompile(`(?m)^pool:[^\r\n]*(?:(?:\r?\n[ \t]*(?:#[^\r\n]*)?)*(\r?\n[ \t]*- )[^\r\n]*)+`), "${0}${1}NAME"},
 }
 
 // joinPools adds pools to the file of an agent, and leaves the rest of its text unchanged.
@@ -191,6 +191,7 @@ func (s *Set) joinPools(agent *existingNode, host netip.Addr, pools []string) er
 
 // withPool appends the last of pools to the key pool, and verifies the result.
 func withPool(text string, pools []string) (string, bool) {
+	text = string(textfile.DecodeAny([]byte(text)))
 	for _, form := range poolForms {
 		edited := form.pattern.ReplaceAllString(text, strings.Replace(form.replacement, "NAME", pools[len(pools)-1], 1))
 		if c, err := realserver.Parse(agentFile, []byte(edited)); err == nil && slices.Equal(c.AllPools(), pools) {

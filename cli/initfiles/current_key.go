@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/keyring"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // HasNode reports whether a node belongs to the cluster of the set. address includes the gossip port.
@@ -34,7 +35,7 @@ func (s *Set) InstalledKey(dir string) string {
 
 // checkKey returns an error if the key with which a new node would encrypt, the first in its file, is not the current one.
 func (s *Set) checkKey(path string, content []byte) error {
-	for line := range strings.Lines(string(content)) {
+	for line := range strings.Lines(string(textfile.DecodeAny(content))) {
 		key, err := keyring.Parse(strings.TrimSpace(line))
 		if err != nil {
 			continue

@@ -41,6 +41,10 @@ func (v *Visitor) ResumeSaved(c *cli.Context, path string) error {
 	if err != nil {
 		return cli.Exit(err, 2)
 	}
+	b, err = textfile.Decode(b)
+	if err != nil {
+		return cli.Exit(fmt.Errorf("%s: %w", path, err), 2)
+	}
 	var list []Session
 	if err := json.Unmarshal(b, &list); err != nil {
 		return cli.Exit(fmt.Sprintf("%s is not a file of saved sessions: %v", path, err), 2)

@@ -21,7 +21,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		text, _ := textfile.Decode(content)
+		text := textfile.DecodeAny(content)
 		text = append([]byte("\n"), text...) // invalid UTF-16 must not become valid by repetition
 		twice, err := Parse(bytes.ReplaceAll(bytes.Repeat(text, 2), []byte("\n"), []byte("\r\n")))
 		if err != nil || twice.Len() != users.Len() {

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -162,8 +161,8 @@ func (l *Loaded) config() *tls.Config {
 
 func (l *Loaded) readUsers() {
 	b, err := textfile.ReadSecret(l.Users, textfile.MaxFile)
-	b, _ = textfile.Decode(b) // ParseUsers rejects only the lines that are not UTF-8
-	text := string(bytes.TrimPrefix(b, []byte("\ufeff")))
+	// ParseUsers rejects only the lines that are not UTF-8. A file with a zero byte keeps its mark, which must not cost its first user.
+	text := strings.TrimPrefix(string(textfile.DecodeAny(b)), "\ufeff")
 	// The beginning of a line can grant more than the whole line, which may have a token or an expiry.
 	end := strings.LastIndexByte(text, '\n') + 1
 	if last := text[end:]; !slices.Contains(strings.Split(l.usersText, "\n"), last) && l.usersText != "" && textfile.BeingWritten(l.Users) {

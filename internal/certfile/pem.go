@@ -13,10 +13,7 @@ func ReadPEM(path string) ([]byte, error) {
 }
 
 // DecodePEM prepares the content of a PEM file for encoding/pem. It does not change DER.
-func DecodePEM(b []byte) []byte {
-	b, _ = textfile.Decode(b)
-	return tidyPEM(b)
-}
+func DecodePEM(b []byte) []byte { return tidyPEM(textfile.DecodeAny(b)) }
 
 // tidyPEM repairs what concatenation and copying do to PEM files, and what would make encoding/pem skip a block silently: byte-order marks
 // between blocks, indentation, bare carriage returns, and a missing line end between two blocks.

@@ -21,7 +21,7 @@ func readSecret(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, _ = textfile.Decode(b) // a signature key may have any bytes
+	b = textfile.DecodeAny(b) // a signature key may have any bytes
 	line, _, _ := bytes.Cut(b, []byte("\n"))
 	if line = bytes.TrimSuffix(line, []byte("\r")); len(line) == 0 {
 		return nil, fmt.Errorf("%s: the first line is empty", path)

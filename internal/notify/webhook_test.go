@@ -184,6 +184,8 @@ func TestSecretFiles(t *testing.T) {
 		"\xef\xbb\xbfs3cret\r\n":              "s3cret",
 		"\xff\xfes\x003\x00\r\x00\n\x00x\x00": "s3",
 		"\x80\xff\x00":                        "\x80\xff\x00", // a key may have any bytes
+		"\xff\xfe\x01\xd8key":                 "\xff\xfe\x01\xd8key",
+		"gr\xfcn\n":                           "gr\xfcn",
 	} {
 		if b, err := readSecret(write(t, content, 0o400)); err != nil || string(b) != want {
 			t.Errorf("%q: %q, %v", content, b, err)

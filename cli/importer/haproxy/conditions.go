@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
@@ -169,7 +170,7 @@ func (t *translator) patterns(path string) ([]string, error) {
 	var out []string
 	for i, l := range source.Lines {
 		if text := strings.TrimLeft(l, " \t"); text != "" && l[0] != '#' {
-			if err := source.Check(text); err != nil {
+			if err := importer.RequireUTF8(text); err != nil {
 				return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
 			}
 			out = append(out, text)

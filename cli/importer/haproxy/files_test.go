@@ -23,11 +23,25 @@ func TestHiddenFilesAreIgnored(t *testing.T) {
 	}
 }
 
-// If the path were read as Latin-1, the rule would not protect it.
-func TestPatternFileWithTwoEncodings(t *testing.T) {
-	path := filetest.Temp(t, "paths", "# f\xfcr\n/büro\n")
-	f, text := imported(t, "listen a\n mode http\n bind :80\n http-request deny if { path -f "+path+" }\n server s 10.0.0.1:80\n")
-	if got := outcome(f, "80 GET a/", "10.1.1.1"); got != "501" {
-		t.Errorf("got %s, want 501\n%s", got, text)
+// Each rule protects the path as it is written, or closes the site.
+func TestEncodingsOfAPatternFile(t *testing.T) {
+	for content, want := range map[string][2]string{
+		"# f\xfcr\n/büro\n": {"a /", "403"},
+		"/b\xfcro\n":        {"501", "501"},
+		"/a\n\x00\x00":      {"501", "501"},
+	} {
+		path := filetest.Temp(t, "paths", content)
+		f, text := imported(t, "listen a\n mode http\n bind :80\n http-request deny if { path -f "+path+" }\n server s 10.0.0.1:80\n")
+		if got := [2]string{outcome(f, "80 GET a/", "10.1.1.1"), outcome(f, "80 GET a/büro", "10.1.1.1")}; got != want {
+			t.Errorf("%q: got %s, want %s\n%s", content, got, want, text)
+		}
+	}
+}
+
+func TestBodyThatIsNotUTF8IsReported(t *testing.T) {
+	path := filetest.Temp(t, "page", "gr\xfcn")
+	_, text := imported(t, "listen a\n mode http\n bind :80\n http-request return status 200 content-type text/plain file "+path+"\n")
+	if !strings.Contains(text, "not UTF-8") || strings.Contains(text, "body:") {
+		t.Error(text)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
@@ -120,7 +121,7 @@ func (ld *loader) file(path string) (out []*line, err error) {
 		if err := ld.parse(l, text); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Place, err)
 		}
-		if err := source.Check(strings.Join(l.words, " ")); err != nil {
+		if err := importer.RequireUTF8(strings.Join(l.words, " ")); err != nil && !utf8.ValidString(text) { // \xff may yield any byte
 			return nil, fmt.Errorf("%s: %w", l.Place, err)
 		}
 		if len(l.words) > 0 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/internal/textfile"
@@ -94,7 +95,12 @@ func (r *rule) body(option, value string) string {
 	const maxBody = 64 << 10
 	if option == "file" {
 		path, _ := r.find(value)
-		if content, err := textfile.ReadFile(path, maxBody); err == nil {
+		content, err := textfile.ReadFile(path, maxBody)
+		if !utf8.Valid(content) {
+			r.st.Approximate("the response has no body, as its file is not UTF-8")
+			return ""
+		}
+		if err == nil {
 			return string(content)
 		}
 	}

@@ -17,6 +17,9 @@ func Read(r io.Reader, name string) (*importer.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i, line := range source.Lines { // the shell parser rejects other bytes even in comments, and no valid rule has them
+		source.Lines[i] = strings.ToValidUTF8(line, "\ufffd")
+	}
 	t := newTable()
 	switch kind(source.Lines) {
 	case listing:

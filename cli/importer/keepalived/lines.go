@@ -64,7 +64,7 @@ func (r *reader) file(path string, from Place, depth int) error {
 			next, more = decomment(lines[i])
 			line += "\n" + next
 		}
-		if err := source.Check(line); err != nil {
+		if err := importer.RequireUTF8(line); err != nil {
 			return &Error{at, err.Error()}
 		}
 		if strings.Contains(line, "{{") || strings.Contains(line, "{%") {

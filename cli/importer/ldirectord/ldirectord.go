@@ -45,7 +45,7 @@ func (l *line) mark(o importer.Outcome, format string, args ...any) {
 }
 
 func (l *line) note() importer.Note {
-	what := importer.HideSecrets(l.key + " = " + l.value)
+	what := importer.HideSecrets(l.key + " = " + strings.ToValidUTF8(l.value, "?"))
 	if l.key == "login" || l.key == "passwd" || l.key == "secret" {
 		what = l.key
 	}
@@ -71,7 +71,7 @@ func read(r io.Reader, name string) ([]*line, error) {
 		if l.key, l.value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value); !ok && l.key != "supervised" {
 			l.mark(importer.NotTranslated, "not of the form KEY = VALUE, and ldirectord rejects the file")
 		}
-		if err := source.Check(body); err != nil && l.key != "comment" && l.key != "servicename" {
+		if err := importer.RequireUTF8(body); err != nil && l.key != "comment" && l.key != "servicename" {
 			return nil, fmt.Errorf("%s: %w", l.at, err)
 		}
 		out = append(out, l)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
@@ -42,7 +43,11 @@ func (s *section) service() (*service, error) {
 	s.scheduling(&out.Service.Service)
 	out.Name = out.Key.String()
 	if l := last(s.own, "servicename"); l != nil && l.text() != "" {
-		out.Name = l.text()
+		if utf8.ValidString(l.text()) {
+			out.Name = l.text()
+		} else {
+			l.mark(importer.Approximated, "the service gets a default name, as this one is not UTF-8: save the file as UTF-8")
+		}
 	}
 	for _, l := range s.own {
 		if l.key == "real" || l.key == "real6" {

@@ -102,7 +102,7 @@ func (l *loader) file(path string) ([]*directive, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkEncoding(source, list); err != nil {
+	if err := checkEncoding(list); err != nil {
 		return nil, err
 	}
 	l.stack = append(l.stack, path)
@@ -116,13 +116,14 @@ func (l *loader) imported(path string) ([]*directive, error) {
 	return l.file(path)
 }
 
-// checkEncoding rejects directives whose characters may have been misread, so that they would match other requests.
-func checkEncoding(source *importer.Source, list []*directive) error {
+// checkEncoding rejects directives that are not UTF-8, because their translation would match other requests. A realm is only
+// displayed.
+func checkEncoding(list []*directive) error {
 	for _, d := range list {
-		if err := source.Check(d.name + strings.Join(d.args, "")); err != nil && d.name != "auth_basic" { // a realm is only displayed
+		if err := importer.RequireUTF8(d.name + " " + strings.Join(d.args, " ")); err != nil && d.name != "auth_basic" {
 			return fmt.Errorf("%s: %w", d.Place, err)
 		}
-		if err := checkEncoding(source, d.block); err != nil {
+		if err := checkEncoding(d.block); err != nil {
 			return err
 		}
 	}

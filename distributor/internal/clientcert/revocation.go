@@ -60,7 +60,7 @@ var notComment = regexp.MustCompile(`(?m)[\x00-\x08]|--(BEGIN|END)|^\s*[A-Za-z0-
 
 // toDER concatenates the DER values and the content of the PEM blocks in a file. It omits only comments.
 func toDER(file []byte) (der []byte, err error) {
-	b, _ := textfile.Decode(file)
+	b := textfile.DecodeAny(file)
 	// Data that was appended to UTF-16 in another encoding becomes arbitrary ideographs.
 	if len(b) > 0 && file[0] >= 0xfe && bytes.ContainsFunc(b, func(r rune) bool { return unicode.Is(unicode.Han, r) }) {
 		return nil, errors.New("only a part of the file is UTF-16")

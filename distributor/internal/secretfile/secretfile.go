@@ -65,8 +65,7 @@ func (s Set) Kind(file fs.FileInfo, content []byte) string {
 	if isDER(content) {
 		return privateKey
 	}
-	decoded, _ := textfile.Decode(content)
-	switch text := string(decoded); {
+	switch text := string(textfile.DecodeAny(content)); {
 	case hasPrivateKey(text):
 		return privateKey
 	case onlyKeys(text):

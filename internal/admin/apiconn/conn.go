@@ -1,6 +1,6 @@
 // Package apiconn sends requests to the API of a daemon, through its socket or over HTTPS, and fails over between directors.
 //
-// It imports only the standard library, because the public package client depends on it.
+// It needs no module other than golang.org/x/text, because the public package client depends on it.
 package apiconn
 
 import (

@@ -73,8 +73,7 @@ func (c *Credentials) token() (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("failed to read the token: %w", err)
 		}
-		b, _ = textfile.Decode(b) // its error would quote a byte of the token
-		text = string(b)
+		text = string(textfile.DecodeAny(b))
 	}
 	text = strings.TrimSpace(text)
 	switch {

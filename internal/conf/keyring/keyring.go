@@ -94,7 +94,8 @@ func parseFile(content []byte) (keys [][]byte, err error) {
 	if len(content) > maxFile {
 		return nil, fmt.Errorf("exceeds %d bytes", maxFile)
 	}
-	if content, err = textfile.Decode(content); err != nil {
+	content, err = textfile.DecodeLenient(content)
+	if err != nil {
 		return nil, err
 	}
 	n := 0

@@ -44,6 +44,7 @@ func TestFile(t *testing.T) {
 	}
 	for how, content := range map[string]string{
 		"with a byte-order mark, from Windows": "\xef\xbb\xbfAQEBAQEBAQEBAQEBAQEBAQ==\r\n",
+		"with a comment in Latin-1":            "# Schl\xfcssel\nAQEBAQEBAQEBAQEBAQEBAQ==\n",
 		"in UTF-16":                            "\xff\xfeA\x00Q\x00E\x00B\x00A\x00Q\x00E\x00B\x00A\x00Q\x00E\x00B\x00A\x00Q\x00E\x00B\x00A\x00Q\x00E\x00B\x00A\x00Q\x00=\x00=\x00",
 	} {
 		if keys, err := parseFile([]byte(content)); err != nil || !reflect.DeepEqual(keys, [][]byte{a}) {
