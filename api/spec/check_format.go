@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -31,10 +32,10 @@ func (w *writer) checks(s *Service) {
 	h := &rules
 	add := func(format string, args ...any) { health = append(health, fmt.Sprintf(format, args...)) }
 	if h.SlowStart != 0 {
-		add("slow_start: %s", duration(h.SlowStart))
+		add("slow_start: %s", conf.FormatDuration(h.SlowStart))
 	}
 	if h.FlapHold != DefaultFlapHold {
-		add("flap_hold: %s", duration(h.FlapHold))
+		add("flap_hold: %s", conf.FormatDuration(h.FlapHold))
 	}
 	if h.Eject {
 		add("eject: true")
@@ -69,14 +70,14 @@ func (c *Check) fields(tcp, timing bool) string {
 	add := func(key, format string, args ...any) { out = append(out, key+": "+fmt.Sprintf(format, args...)) }
 	text := func(key, value, def string) {
 		if value != def {
-			add(key, "%s", scalar(value))
+			add(key, "%s", conf.FormatText(value))
 		}
 	}
 	if c.Port != 0 {
 		add("port", "%d", c.Port)
 	}
 	if c.Bind.IsValid() {
-		add("bind", "%s", scalar(c.Bind.String()))
+		add("bind", "%s", conf.FormatText(c.Bind.String()))
 	}
 	if c.Mark != 0 {
 		add("mark", "%d", c.Mark)
@@ -92,7 +93,7 @@ func (c *Check) fields(tcp, timing bool) string {
 		if h.Headers != "" {
 			var lines []string
 			for l := range strings.SplitSeq(h.Headers, "\n") {
-				lines = append(lines, scalar(l))
+				lines = append(lines, conf.FormatText(l))
 			}
 			add("headers", "[%s]", strings.Join(lines, ", "))
 		}
@@ -117,7 +118,7 @@ func (c *Check) fields(tcp, timing bool) string {
 	case CheckScript:
 		var words []string
 		for w := range strings.SplitSeq(c.Script.Command, "\n") {
-			words = append(words, scalar(w))
+			words = append(words, conf.FormatText(w))
 		}
 		add("command", "[%s]", strings.Join(words, ", "))
 		text("user", c.Script.User, DefaultScriptUser)
@@ -144,10 +145,10 @@ func (c *Check) fields(tcp, timing bool) string {
 
 // times returns the times and counts of a check. Without timing, it omits interval, fast_interval and fall.
 func (c *Check) times(timing bool) []string {
-	always := []string{"timeout: " + duration(c.Timeout), "rise: " + strconv.Itoa(c.Rise)}
+	always := []string{"timeout: " + conf.FormatDuration(c.Timeout), "rise: " + strconv.Itoa(c.Rise)}
 	if !timing {
 		return always
 	}
-	intervals := []string{"interval: " + duration(c.Interval), "fast_interval: " + duration(c.Fast)}
+	intervals := []string{"interval: " + conf.FormatDuration(c.Interval), "fast_interval: " + conf.FormatDuration(c.Fast)}
 	return slices.Concat(intervals, always, []string{"fall: " + strconv.Itoa(c.Fall)})
 }

@@ -22,9 +22,9 @@ type rawCommand struct {
 func formatCommand(s *ScriptCheck) string {
 	words := strings.Split(s.Command, "\n")
 	for i := range words {
-		words[i] = scalar(words[i])
+		words[i] = conf.FormatText(words[i])
 	}
-	return fmt.Sprintf("{command: [%s], user: %s}", strings.Join(words, ", "), scalar(s.User))
+	return fmt.Sprintf("{command: [%s], user: %s}", strings.Join(words, ", "), conf.FormatText(s.User))
 }
 
 func (c Commands) has(s *ScriptCheck) bool {

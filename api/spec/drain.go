@@ -111,13 +111,13 @@ func readDrain(r *conf.Reader, v conf.At[rawDrain], def DrainPolicy) (d Drain) {
 // fields returns the options that differ from def, as elements of a mapping on one line.
 func (p DrainPolicy) fields(def DrainPolicy) (out []string) {
 	if p.Deadline != def.Deadline {
-		out = append(out, "deadline: "+duration(p.Deadline))
+		out = append(out, "deadline: "+conf.FormatDuration(p.Deadline))
 	}
 	if p.Remove != def.Remove {
 		out = append(out, "then: "+p.Then())
 	}
 	if p.Settle != def.Settle {
-		out = append(out, "settle: "+duration(cmp.Or(p.Settle, DefaultSettle)))
+		out = append(out, "settle: "+conf.FormatDuration(cmp.Or(p.Settle, DefaultSettle)))
 	}
 	return out
 }

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -27,13 +27,13 @@ func (w *writer) file(f *File) {
 func (w *writer) director(d *Options) {
 	w.line(0, "director:")
 	if d.Interface != "" {
-		w.line(1, "interface: %s", scalar(d.Interface))
+		w.line(1, "interface: %s", conf.FormatText(d.Interface))
 	}
 	w.line(1, "ownership: %s", d.Ownership)
 	w.line(1, "on_stop: %s", d.OnStop)
-	w.line(1, "reconcile_interval: %s", duration(d.ReconcileInterval))
+	w.line(1, "reconcile_interval: %s", conf.FormatDuration(d.ReconcileInterval))
 	if d.SetsLifetime() {
-		w.line(1, "vip_lifetime: %s", duration(d.VIPLifetime))
+		w.line(1, "vip_lifetime: %s", conf.FormatDuration(d.VIPLifetime))
 	}
 	w.line(1, "sysctls: %t", d.Sysctls)
 	if d.Scripts || d.ScriptCommands != "" {
@@ -44,7 +44,7 @@ func (w *writer) director(d *Options) {
 	}
 	if users := d.ScriptUsers.List(); len(users) > 0 {
 		for i := range users {
-			users[i] = scalar(users[i])
+			users[i] = conf.FormatText(users[i])
 		}
 		w.line(1, "script_users: [%s]", strings.Join(users, ", "))
 	}
@@ -58,7 +58,7 @@ func (w *writer) director(d *Options) {
 		w.line(1, "echoes: false")
 	}
 	w.line(1, "check_mark: %d", d.CheckMark)
-	w.line(1, "socket: %s", scalar(d.Socket))
+	w.line(1, "socket: %s", conf.FormatText(d.Socket))
 }
 
 // Format returns s as a document that ParseSpec parses to the same values.
@@ -74,10 +74,10 @@ func (v *VIP) Format() string {
 	if v.IsAnycast() {
 		more += ", announce: " + string(v.Announce)
 	} else if v.Interface != "" {
-		more += ", interface: " + scalar(v.Interface)
+		more += ", interface: " + conf.FormatText(v.Interface)
 	}
 	if v.Group != DefaultGroup {
-		more += ", group: " + scalar(v.Group)
+		more += ", group: " + conf.FormatText(v.Group)
 	}
 	if more == "" {
 		return prefix(v.Prefix)
@@ -168,7 +168,7 @@ func (w *writer) service(s *Service) {
 		first = "    "
 	}
 	if s.Name != s.Endpoint() {
-		field("name: %s", scalar(s.Name))
+		field("name: %s", conf.FormatText(s.Name))
 	}
 	s.writeKey(field)
 	field("scheduler: %s", s.Scheduler)
@@ -196,7 +196,7 @@ func (w *writer) service(s *Service) {
 		field("tunnel: %s", t)
 	}
 	if s.Pool != "" {
-		field("pool: %s", scalar(s.Pool))
+		field("pool: %s", conf.FormatText(s.Pool))
 	}
 	if s.MinServers > 0 {
 		field("min_servers: %d", s.MinServers)
@@ -228,7 +228,7 @@ func (s *Service) writeKey(field func(format string, args ...any)) {
 		}
 		return
 	}
-	field("address: %s", scalar(s.VIP().String()))
+	field("address: %s", conf.FormatText(s.VIP().String()))
 	if s.MultiPort() {
 		field("port: [%s]", strings.ReplaceAll(s.Ports.List, ",", ", "))
 	} else {
@@ -285,7 +285,7 @@ func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, de
 	switch {
 	case d.Port == port && d.Name == string(addr), d.Port != port && d.Name == d.DestKey.String():
 	default:
-		add("name", scalar(d.Name))
+		add("name", conf.FormatText(d.Name))
 	}
 	if d.Port != port {
 		add("port", strconv.Itoa(int(d.Port)))
@@ -309,7 +309,7 @@ func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, de
 		add("drain", d.Drain.text(drain))
 	}
 	if !d.Addr.Is4() {
-		addr = []byte(scalar(d.Addr.String()))
+		addr = []byte(conf.FormatText(d.Addr.String()))
 	}
 	if more == nil {
 		return append(b, addr...)
@@ -340,55 +340,7 @@ func (t tunnel) String() string {
 
 func prefix(p netip.Prefix) string {
 	if p.IsSingleIP() {
-		return scalar(p.Addr().String())
+		return conf.FormatText(p.Addr().String())
 	}
-	return scalar(p.String())
-}
-
-// duration omits units that are zero: it returns 1m instead of 1m0s.
-func duration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = s[:len(s)-2]
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = s[:len(s)-2]
-	}
-	return s
-}
-
-// scalar quotes strings that YAML could interpret as another type.
-func scalar(s string) string {
-	plain := s != ""
-	for i := 0; plain && i < len(s); i++ {
-		switch c := s[i]; {
-		case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
-		case i > 0 && strings.IndexByte("./-_", c) >= 0:
-		default:
-			plain = false
-		}
-	}
-	switch s {
-	case "null", "true", "false", "yes", "no", "on", "off", "y", "n":
-		plain = false
-	}
-	if plain {
-		return s
-	}
-	// JSON strings are valid in YAML. The result of strconv.Quote may not be: it can contain \x1b and \a.
-	var b strings.Builder
-	b.WriteByte('"')
-	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == '"', c == '\\':
-			b.WriteByte('\\')
-			b.WriteByte(c)
-		case c < 0x20, c == 0x7f:
-			fmt.Fprintf(&b, `\u%04x`, c)
-		default:
-			b.WriteByte(c)
-		}
-	}
-	b.WriteByte('"')
-	return b.String()
+	return conf.FormatText(p.String())
 }

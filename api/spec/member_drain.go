@@ -66,7 +66,7 @@ func (s *serviceReader) drainedMembers() {
 // drainedMemberLines formats each drained member with the options that differ from def.
 func (s *Service) drainedMemberLines(def DrainPolicy) (lines []string) {
 	for _, m := range s.DrainedMembers {
-		lines = append(lines, fmt.Sprintf("{name: %s, drain: %s}", scalar(m.Name), m.Drain.text(def)))
+		lines = append(lines, fmt.Sprintf("{name: %s, drain: %s}", conf.FormatText(m.Name), m.Drain.text(def)))
 	}
 	return lines
 }

@@ -85,9 +85,9 @@ func (w *writer) sources(list []Source) {
 	for i := range list {
 		s, group := &list[i], ""
 		if s.Group != DefaultGroup {
-			group = ", group: " + scalar(s.Group)
+			group = ", group: " + conf.FormatText(s.Group)
 		}
-		w.line(1, "- {name: %s, addresses: [%s]%s}", scalar(s.Name), s.ranges(prefix), group)
+		w.line(1, "- {name: %s, addresses: [%s]%s}", conf.FormatText(s.Name), s.ranges(prefix), group)
 	}
 }
 

@@ -60,9 +60,9 @@ func (rd *reader) tickets(raw *rawFile) {
 
 // Format returns t as an element of the list of policies, without the dash.
 func (t *PoolTickets) Format() string {
-	text := "{pool: " + scalar(t.Pool) + ", rotate: " + duration(t.Rotate)
+	text := "{pool: " + conf.FormatText(t.Pool) + ", rotate: " + conf.FormatDuration(t.Rotate)
 	if t.Lifetime != 2*t.Rotate {
-		text += ", lifetime: " + duration(t.Lifetime)
+		text += ", lifetime: " + conf.FormatDuration(t.Lifetime)
 	}
 	return text + "}"
 }

@@ -45,7 +45,7 @@ func FormatTimeouts(t ipvs.Timeouts) string {
 		d   time.Duration
 	}{{"tcp", t.TCP}, {"tcp_fin", t.TCPFin}, {"udp", t.UDP}} {
 		if x.d != 0 {
-			out = append(out, x.key+": "+duration(x.d))
+			out = append(out, x.key+": "+conf.FormatDuration(x.d))
 		}
 	}
 	if out == nil {
