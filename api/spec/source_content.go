@@ -73,10 +73,9 @@ func (rd *reader) confineService(r *conf.Reader, w *conf.At[rawService], s *Serv
 	for i := range v.Checks.V {
 		c := &v.Checks.V[i].V
 		reject(checks.Kind(c.Type.Text) == checks.ScriptKind, c.Type.Pos, "checks: type script")
-		reject(c.CA.Set, c.CA.Pos, "checks: ca")
-		reject(c.Cert.Set, c.Cert.Pos, "checks: cert")
-		reject(c.Mark.Set, c.Mark.Pos, "checks: mark")
-		reject(c.Bind.Set, c.Bind.Pos, "checks: bind")
+		for key, value := range c.Forbidden(checks.Sources) {
+			reject(true, value.Pos, "checks: "+key.Name)
+		}
 	}
 	if s.MultiPort() {
 		r.Errorf(w.Pos, "port", "a service of a source has one port: write a service for each")

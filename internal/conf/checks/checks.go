@@ -1,7 +1,8 @@
 // Package checks has the health checks of real servers as written in configuration files. The services of directors and the pools of
 // distributors use the same types, keys and limits.
 //
-// The destination and source of a check are read by the packages that use it.
+// keys.go has a row for each key, from which everything else follows. The destination and source of a check are read by the
+// packages that use it.
 package checks
 
 import (
@@ -57,63 +58,8 @@ var Kinds = []Kind{TCP, TLS, HTTP, HTTPS, GRPC, GRPCS, DNS, UDP, SMTP, ICMP, Scr
 // Records are the DNS record types that a check can query.
 var Records = []string{"SOA", "NS", "A", "AAAA", "MX", "TXT", "SRV", "CNAME", "PTR"}
 
-// Check is a health check of a real server. It is comparable.
-type Check struct {
-	Kind Kind
-
-	Interval time.Duration // time between the starts of two probes, ± 10% at random
-	Fast     time.Duration // the same while results differ from the current state; at most Interval
-	Timeout  time.Duration // of one probe
-	Rise     int           // number of consecutive successes that mark a server up
-	Fall     int           // number of consecutive failures that mark it down
-
-	Request Request   // http and https
-	TLS     Handshake // tls, https and grpcs
-	Script  Script
-
-	Service string // grpc and grpcs: name of the service; "" for the server as a whole
-	Name    string // dns: name to query, with a final dot
-	Record  string // dns: record type, such as SOA
-	Send    string // udp: the payload of the datagram
-	Expect  string // udp: regular expression that the reply must match; "" accepts any reply
-	Helo    string // smtp: name of the client in the greeting
-
-	Steps         Steps // tcp, tls and udp: exchanges with the server; for udp at most one, instead of Send and Expect
-	ReplyOptional bool  // udp: silence is success; only an ICMP error or a reply that does not match is a failure
-	// Transport is the protocol of a dns check, TCP or UDP, if it was chosen; "" for the default of its service or pool.
-	Transport Kind
-	// SelectsRole is set if an unexpected reply means that the server has another role, and is not a fault.
-	SelectsRole bool
-}
-
-// Handshake has the TLS options of a check. Files are read for each probe, so they can be replaced at any time.
-type Handshake struct {
-	ServerName string // name in SNI and in the certificate
-	CA         string // file with trusted certificates; "": the certificates of the system
-	Cert, Key  string // files of the client certificate; "" for none
-	Insecure   bool   // do not verify the certificate
-}
-
-// Script is a program whose exit status is the result: 0 means success, anything else failure. With Dynamic, 2 and above mean success too,
-// and set the weight of the server to the status minus 2, limited to Min and Max.
-type Script struct {
-	Command  string // program and arguments, separated by newlines; the program is an absolute path
-	User     string // name of the user that runs it
-	Dynamic  bool
-	Min, Max uint32
-}
-
-// Request has the request and the expected response of an HTTP check. Its lists are stored as strings, so that it is comparable.
-type Request struct {
-	Method  string // default GET
-	URI     string // begins with a slash
-	Host    string // "": the address of the probe
-	Headers string // lines of "Name: value"
-	Status  string // ranges such as "200-399,418"
-	Body    string // regular expression that the first MaxBody bytes must match; "" for none
-	// WeightHeader is the response header that sets the weight of the server; "" for none. Weight 0 is a success, whatever the status.
-	WeightHeader string
-}
+// OverTCP reports whether a dns check sends its query over TCP.
+func (c *Check) OverTCP() bool { return c.Transport == TCP }
 
 // Statuses returns the ranges in h.Status.
 func (h *Request) Statuses() (ranges [][2]int) {

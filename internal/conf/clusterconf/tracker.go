@@ -219,30 +219,11 @@ func trackedAddress(r *conf.Reader, v conf.Value) netip.Addr {
 // rejectServerKeys reports the keys of a check that only apply to real servers, and returns whether there are none.
 func rejectServerKeys(r *conf.Reader, raw *checks.Raw) (ok bool) {
 	ok = true
-	for _, k := range []struct {
-		name, instead string
-		value         conf.Value
-	}{
-		{"interval", "every", raw.Interval},
-		{"timeout", "timeout", raw.Timeout},
-		{"rise", "rise", raw.Rise},
-		{"fall", "fall", raw.Fall},
-		{"selects_role", "selects_role", raw.SelectsRole},
-		{"fast_interval", "", raw.FastInterval},
-		{"path", "", raw.Path},
-		{"bind", "", raw.Bind},
-		{"mark", "", raw.Mark},
-		{"min_weight", "", raw.MinWeight},
-		{"max_weight", "", raw.MaxWeight},
-		{"weight_header", "", raw.WeightHeader},
-	} {
-		switch {
-		case !k.value.Set:
-			continue
-		case k.instead != "":
-			r.Errorf(k.value.Pos, k.name, "belongs to the tracker: write %s: %s next to check", k.instead, k.value.Text)
-		default:
-			r.Errorf(k.value.Pos, k.name, "is only for checks of real servers: remove it")
+	for key, v := range raw.Forbidden(checks.Trackers) {
+		if key.TrackerKey != "" {
+			r.Errorf(v.Pos, key.Name, "belongs to the tracker: write %s: %s next to check", key.TrackerKey, v.Text)
+		} else {
+			r.Errorf(v.Pos, key.Name, "is only for checks of real servers: remove it")
 		}
 		ok = false
 	}

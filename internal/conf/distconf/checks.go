@@ -1,6 +1,7 @@
 package distconf
 
 import (
+	"cmp"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -107,11 +108,8 @@ func readChecks(r *conf.Reader, w *rawPool, p *Pool) (out []Check) {
 		} else if raw.Path.Set && conf.OneOf(in, raw.Path, "path", "rip", "rip", "vip") == "vip" {
 			in.Errorf(raw.Path.Pos, "path", "vip is only available for services of directors: the real servers of a pool are checked at their own addresses")
 		}
-		if raw.Mark.Set {
-			in.Errorf(raw.Mark.Pos, "mark", "is only available for services of directors: distributors may not mark packets")
-		}
-		if raw.WeightHeader.Set {
-			in.Errorf(raw.WeightHeader.Pos, "weight_header", "is only available for services of directors: remove it")
+		for key, v := range raw.Forbidden(checks.Pools) {
+			in.Errorf(v.Pos, key.Name, "is only available for services of directors: %s", cmp.Or(key.WhyNotInPools, "remove it"))
 		}
 		if ok && slices.Contains(out, c) {
 			in.Errorf(pos, "", "duplicates an earlier check")

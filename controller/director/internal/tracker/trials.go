@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -19,7 +20,7 @@ import (
 
 // Digest identifies what a tracker runs, without the keys that only define the effect.
 func Digest(t *clusterconf.Tracker) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %+v %s %s %t", t.Command, t.User, t.Check, t.Target, t.Timeout, t.AwaitClose))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s %s %s %t", t.Command, t.User, checks.Fingerprint(t.Check), t.Target, t.Timeout, t.AwaitClose))
 	return hex.EncodeToString(sum[:12])
 }
 
