@@ -2,7 +2,8 @@
 # Usage: names.sh SOURCE OLD NEW
 #
 # Compares a release, with its tree in SOURCE and its programs in OLD, with the current directory and the programs in NEW. Prints each
-# exported Go name, configuration file, command, flag, route, field, key and metric that no longer works, and fails if there is one.
+# Go name of client and ipvs, configuration file, command, flag, route, field, key and metric that no longer works, and fails if there is
+# one. It needs apidiff and internal/tools/jsonfields in the PATH.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd) source=$1 old=$2 new=$3 files=0 names=0
 module=github.com/drover-lb/drover
@@ -71,13 +72,19 @@ check_commands() {
   done
 }
 
-search() { grep -srhoEI --exclude='*_test.go' --exclude-dir=build --exclude-dir=.git "$@" || true; }
+search() { grep -srhoEI "$@" --exclude='*_test.go' --exclude-dir=build --exclude-dir=testdata || true; }
 
-# check_pattern KIND PATTERN OLD_PATH NEW_PATH compares the matches in both trees.
+# check_pattern KIND PATTERN PATHS [OPTION...] compares the matches in both trees. PATHS has the places of all releases, and of this tree.
 check_pattern() {
-  (cd "$source" && search "$2" $3) >"$work/old"
-  search "$2" "$4" >"$work/new"
+  (cd "$source" && search "${@:4}" "$2" $3) >"$work/old"
+  search "${@:4}" "$2" $3 >"$work/new"
+  [ -s "$work/new" ] || echo "no $1 is in $3: add its new place to names.sh"
   compare "$1"
+}
+
+# check_fields compares the JSON types of the API, and all that they contain, wherever this tree declares them.
+check_fields() {
+  jsonfields "$source" . cmd/internal/api api internal/admin 2>&1 || true # its error is reported like a removed field
 }
 
 # check_documents DIRECTORY FILTER compares the JSON documents in a directory.
@@ -95,16 +102,15 @@ check_documents() {
   check_go_api
   check_files
   check_commands
-  check_pattern route '"(GET|POST|PUT|DELETE|PATCH) /[^"]*"' "cmd api/routes controller/server distributor/server realserver/agent" .
-  check_pattern field 'json:"[A-Za-z_]+' "cmd/internal/api api/*.go" .
-  check_pattern field 'json:"[A-Za-z_]+' internal/admin .
-  check_pattern 'field of the client' 'json:"[A-Za-z_]+' client client
-  check_pattern metric 'drover_[a-z_]+' docs/metrics.md docs
-  check_pattern 'key of kubernetes.yaml' 'yaml:"[a-z_]+' kubernetes/internal/config .
-  check_pattern 'name in Kubernetes' 'drover-lb\.github\.io/[a-z-]+' kubernetes .
-  check_pattern 'value of the chart' '^ *[A-Za-z]+:' kubernetes/chart/values.yaml kubernetes/chart/values.yaml
+  check_fields
+  check_pattern route '"(GET|POST|PUT|DELETE|PATCH) /[^" ]*"' "cmd api controller distributor realserver" --include='*.go'
+  check_pattern 'field of the client' 'json:"[A-Za-z_]+' client
+  check_pattern metric 'drover_[a-z_]+' docs/metrics.md
+  check_pattern 'key of kubernetes.yaml' 'yaml:"[a-z_]+' "kubernetes/internal/config internal/conf/kube*"
+  check_pattern 'name in Kubernetes' 'drover-lb\.github\.io/[a-z-]+' kubernetes
+  check_pattern 'value of the chart' '^ *[A-Za-z]+:' kubernetes/chart/values.yaml
   check_documents docs/openapi openapi.jq
   check_documents packaging/schema schema.jq
 } >"$work/broken"
 if grep . "$work/broken"; then exit 1; fi
-echo "ok: the Go API, $files checks of configuration files, and $names other names"
+echo "ok: the Go API, the JSON fields, $files checks of configuration files, and $names other names"
