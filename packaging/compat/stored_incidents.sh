@@ -3,6 +3,7 @@
 #
 # A director in the directory OLD, which is of 0.9.0 or later, forwards a connection through the shortcut, pages for a failed server, and is
 # killed. The one in NEW must keep the shortcut's counters, and end the incident of incidents.json with its key when the server returns.
+# From 0.10.0 on, it must also keep the whole file, with the beginning of planned work, and the release must read it again afterwards.
 set -u
 . "$(dirname "$0")/hosts.sh"
 old=$1 new=$2 w=$(mktemp -d)
@@ -16,6 +17,13 @@ is_serving() { on_director "$1/drover" --director "$w/d1.sock" status -o json | 
 # packets COMMAND... prints the incoming packets of the service, as an ipvsadm counts them.
 packets() { on_director "$@" -Ln --stats --exact | awk '$1 == "TCP" { print $4 }'; }
 counts_from() { [ "$(packets "$new/drover" ipvsadm)" -ge "$1" ]; }
+# Since 0.10.0, the file also has the message of an incident, its recipients, ended incidents and planned work.
+has_revisions() { jq -e '.[0].revision' data/incidents.json >/dev/null; }
+# stored FILTER prints a part of the file, or fails if that is missing.
+stored() { jq -ecS "$1" data/incidents.json; }
+# A director skips a write that changes nothing, so crash appends a newline, which the next director drops when it writes what it has read.
+crash() { kill -9 "$director"; wait "$director" 2>/dev/null; echo >>data/incidents.json; }
+is_rewritten() { [ "$(wc -l <data/incidents.json)" = 0 ]; }
 
 configure() {
   ip link add switch up type bridge
@@ -49,6 +57,26 @@ send() {
     fail "the connection is not forwarded"
 }
 
+# replace_with PROGRAMS fails unless that director keeps the ended incident and the planned work, and repeats no message.
+replace_with() {
+  local before messages
+  before=$(stored .) messages=$(wc -l <pages)
+  crash
+  start "$1"
+  await "the director in $1 does not write incidents.json" is_rewritten
+  sleep 2 # it may drop something in a later write
+  [ "$(stored .)" = "$before" ] || fail "the director in $1 has changed $before to $(stored .)"
+  [ "$(wc -l <pages)" = "$messages" ] || fail "the director in $1 has repeated a message: $(cat pages)"
+}
+
+check_planned_work() {
+  await "the end of the incident is not stored" stored '.[0] | .ended and .delivered'
+  replace_with "$old"
+  on_director "$old/drover" --director "$w/d1.sock" server drain web 10.0.0.12 >/dev/null || fail "the release rejects the drain"
+  await "the release does not store the planned work" stored '.[-1].planned'
+  replace_with "$new"
+}
+
 configure
 serve web1
 start "$old"
@@ -59,10 +87,17 @@ counted=$(packets "$old/drover" ipvsadm)
 sleep 3 # IPVS adds up its own counters every 2 s
 [ $((counted - $(packets ipvsadm))) -ge 250 ] || fail "the release has not used the shortcut"
 opened=$(keys open)
-kill -9 "$director"
-wait "$director" 2>/dev/null
+if has_revisions; then
+  await "the release does not store the recipients" stored '.[0].delivered'
+  incident=$(stored '.[0]')
+fi
+crash
 
 start "$new"
+if [ -v incident ]; then
+  await "the director does not write incidents.json" is_rewritten
+  [ "$(stored '.[0]')" = "$incident" ] || fail "the release has stored $incident, which is now $(stored '.[0]')"
+fi
 counts_from "$counted" || fail "the counter has fallen from $counted to $(packets "$new/drover" ipvsadm) packets"
 send
 await "the counter does not continue" counts_from $((counted + 500))
@@ -70,4 +105,5 @@ has_key resolved && fail "the incident has ended, although its server is down"
 serve web2
 await "the incident does not end" has_key resolved
 [ "$(keys open)" = "$opened" ] && [ "$(keys resolved)" = "$opened" ] || fail "the release has opened $opened, but the pager got: $(cat pages)"
+[ ! -v incident ] || check_planned_work
 echo "ok: incidents.json and the shortcut's counters"
