@@ -24,7 +24,9 @@ type Agent struct {
 	Repairs []Repair `json:"repairs,omitempty"`
 	// SecondAddress is the address of the host in the other family, if it has one.
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
-	// Pools has all pools if there are several. Pool is then the first one, and the only one that earlier versions use.
+	// Pools has all pools if there are several. Pool is then the first one.
+	//
+	// Remnant of 0.10: it takes an agent without Pool for no member, so Pools cannot replace that field.
 	Pools []string `json:"pools,omitempty"`
 	// FittedMTU is the MTU to which the agent has fitted the MSS of tunnelled connections.
 	FittedMTU FittedMTU `json:"fitted_mtu,omitzero"`
@@ -88,9 +90,9 @@ type Heartbeat struct {
 	Load *int64 `json:"load,omitempty"`
 	// SecondAddress is as in [Agent].
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
-	// Gossip is the address of the agent's node, for a director that has restarted and does not know it yet. Older agents omit it.
+	// Gossip is the address of the agent's node, for a director that has restarted and does not know it yet.
 	Gossip netip.AddrPort `json:"gossip,omitzero"`
-	// Sent orders the heartbeats of an agent: microseconds since 1970. Older agents omit it.
+	// Sent orders the heartbeats of an agent: microseconds since 1970.
 	Sent int64 `json:"sent,omitempty"`
 }
 

@@ -2,7 +2,7 @@ package gossip
 
 import "slices"
 
-// AllPools returns the pools of an agent. Earlier versions only announce Pool.
+// AllPools returns the pools of an agent.
 func (a *Agent) AllPools() []string {
 	if len(a.Pools) > 0 || a.Pool == "" {
 		return a.Pools

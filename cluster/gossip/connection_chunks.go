@@ -21,7 +21,7 @@ const (
 	flagClosed = 1 << iota
 	flagTranslated
 
-	flagCopied = 1 << 16 // release 0.6 only reads the lower bits
+	flagCopied = 1 << 16
 )
 
 // minRecord is the size of the shortest record, in bytes.

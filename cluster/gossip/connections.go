@@ -65,6 +65,6 @@ type TableEntry struct {
 	Destination netip.AddrPort `json:"d"`
 	State       string         `json:"s"`
 	IdleMS      int64          `json:"i,omitempty"` // since its last packet, at least; can be negative
-	// Copied is set for an established connection that another director has scheduled. Releases before 0.7 do not report it.
+	// Copied is set for an established connection that another director has scheduled.
 	Copied bool `json:"copied,omitempty"`
 }

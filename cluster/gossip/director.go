@@ -14,7 +14,7 @@ type Director struct {
 	Pools  map[string][]netip.Addr `json:"pools,omitempty"`
 	// Services has the services of each pool, such as "TCP 192.0.2.10:80".
 	Services map[string][]string `json:"services,omitempty"`
-	// Unchecked is like Services for services without checks. Agents report them in [Agent].Closed; older agents ignore them.
+	// Unchecked is like Services for services without checks. Agents report them in [Agent].Closed.
 	Unchecked map[string][]string `json:"unchecked,omitempty"`
 	// PortLists has, for each pool, its services with several ports. Each is the list of its single ports, in the form of Services.
 	PortLists map[string][][]string `json:"port_lists,omitempty"`
@@ -26,6 +26,8 @@ type Director struct {
 	// Drained has the members of pools that requested a drain and get no new connections from this director.
 	Drained []string `json:"drained,omitempty"`
 	// Unfit has the groups that this director cannot serve, with the reason after [UnfitPrefix].
+	//
+	// Remnant of 0.10: it reads this field instead of Ineligible when it ranks successors.
 	Unfit map[string]string `json:"unfit,omitempty"`
 	// Sources has the newest versions of the sources, by name.
 	Sources map[string]SourceVersion `json:"sources,omitempty"`
@@ -66,7 +68,7 @@ type Routing struct {
 	VIPs []netip.Addr `json:"vips"` // VIPs that are served and advertised
 	// Behind is the reason why the routes have a lower preference than the routes of other directors; "" if they do not.
 	Behind string `json:"behind,omitempty"`
-	// Demoted has the VIPs for which the director is not the first choice. Older releases only announce Behind.
+	// Demoted has the VIPs for which the director is not the first choice.
 	Demoted []Demotion `json:"demoted,omitempty"`
 	// Table is equal on directors whose tables assign each client to the same real server.
 	Table string `json:"table,omitempty"`
@@ -143,9 +145,11 @@ type Spec struct {
 	Acked   string `json:"acknowledged,omitempty"`
 	Hash    string `json:"hash"`            // SHA-256 of its values
 	Error   string `json:"error,omitempty"` // why a newer one is not in force
-	// SharedHash is like Hash, without the values that may differ between hosts; "" in releases up to 0.6.
+	// SharedHash is like Hash, without the values that may differ between hosts.
 	SharedHash string `json:"shared_hash,omitempty"`
-	// PortableHash also omits the source addresses, marks, commands and files of checks; "" in releases up to 0.7.
+	// PortableHash also omits the source addresses, marks, commands and files of checks.
+	//
+	// Remnant of 0.10: it compares all three hashes with its own, so each must be computed as there.
 	PortableHash string `json:"portable_hash,omitempty"`
 }
 

@@ -4,6 +4,8 @@ import "github.com/drover-lb/drover/cluster"
 
 // memberLifeCycle is a bit in the first byte of [cluster.Member].Meta: the programs on that host read drained_members, and the node
 // supports [cluster.Node.Forget].
+//
+// Remnant of 0.10: while a live node lacks this bit, it stores drains by address, and refuses to forget members.
 const memberLifeCycle = 1 << 0
 
 // WithoutLifeCycle returns the live nodes of releases that neither forget members nor store drains by node.

@@ -8,7 +8,9 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-// IncidentsRecord is published by every director since release 0.10, even if it knows no incident.
+// IncidentsRecord is published by every director.
+//
+// Remnant of 0.10: it takes a director without this record for release 0.9, so the record is also published without any incident.
 const IncidentsRecord Record[Incidents] = "incidents"
 
 // maxIncidentBytes limits an [IncidentsRecord], which every node receives after each change.

@@ -25,7 +25,7 @@ func (x Ineligibility) Sentence(director string) string {
 	return director + " is not eligible because " + x.Text
 }
 
-// UnfitPrefix begins the values of [Director.Unfit]. It is part of the protocol, because releases without codes remove it.
+// UnfitPrefix begins the values of [Director.Unfit].
 const UnfitPrefix = "not eligible: "
 
 // IneligibilityOf returns why a director cannot be active for a group, from the fields Ineligible and Unfit that it announces; the text is

@@ -15,12 +15,12 @@ const (
 	KindDistribution  byte = 9  // requests of distributors for their configuration, without a payload
 	KindCertificates  byte = 10 // requests among distributors
 	KindSourceReplica byte = 11 // requests of package replica for a source, after its name and a newline
-	KindSourceChange  byte = 12 // like KindChange, for a source: releases without sources would take it for the specification
+	KindSourceChange  byte = 12 // like KindChange, for a source
 	KindConnections   byte = 13 // requests for a stream of the connections in the kernel of a director, JSON of TableRequest
 	KindReach         byte = 14 // requests that a director try real servers now, without a payload; the response is JSON of Reach
 	KindCrossCheck    byte = 15 // requests that a director probe real servers whose checks fail on another one
 	KindPreview       byte = 20 // requests that a distributor or an agent check a change
-	KindDrain         byte = 21 // like KindChange, for a drain without content: earlier releases would take it for an empty specification
+	KindDrain         byte = 21 // like KindChange, for a drain without content
 	KindDoctor        byte = 22 // requests of directors for the findings of drover doctor on a host, without a payload
 	KindClients       byte = 23 // requests of directors that verify a change
 	KindEvents        byte = 30 // requests for the events of a director

@@ -58,7 +58,7 @@ type Tracker struct {
 	State    TrackerState `json:"state"`
 	Reason   string       `json:"reason,omitempty"` // why it fails; in TrackerIdle and TrackerStarting, why it last failed
 
-	// Phase is set while the tracker has no result by design. State is then TrackerPassing, which is what earlier versions act on.
+	// Phase is set while the tracker has no result by design. State is then TrackerPassing.
 	Phase TrackerPhase `json:"phase,omitempty"`
 	Port  uint16       `json:"port,omitempty"` // that it checks on its own host; 0 for other trackers
 	// OtherRole is set if it selects a role, and only fails because the host has another one.
