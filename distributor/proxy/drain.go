@@ -13,6 +13,8 @@ const drainGrace = time.Second
 // drainer is the handler of a client connection that can be asked to end.
 type drainer interface{ drain() }
 
+var _ = []drainer{(*http1Downstream)(nil), (*http2Session)(nil), (*tlsDownstream)(nil)}
+
 // drainConnections closes each connection after its current request, and idle ones after drainGrace.
 func (w *worker) drainConnections() {
 	w.hurries = true

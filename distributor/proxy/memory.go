@@ -82,6 +82,8 @@ type memoryHolder interface {
 	evict()
 }
 
+var _ = []memoryHolder{(*http1Downstream)(nil), (*http2Session)(nil), (*tlsDownstream)(nil), (*tcpDownstream)(nil), (*side)(nil)}
+
 // turnEnded enforces the budget, recycles the exchanges that have ended, and updates the gauges.
 func (w *worker) turnEnded() {
 	w.compressor.spent = 0

@@ -23,6 +23,8 @@ type downstreamHandler interface {
 	dismiss()
 }
 
+var _ = []downstreamHandler{(*http1Downstream)(nil), (*http2Session)(nil), (*tlsDownstream)(nil), (*tcpDownstream)(nil), (*side)(nil)}
+
 func (c *client) downstreamClient() *client { return c }
 
 // readmitClients applies the current configuration to all open connections. moved is true if the addresses of the listeners have changed.
