@@ -305,7 +305,7 @@ func TestProbeWithoutSourceAddress(t *testing.T) {
 	})
 	for _, addr := range []netip.Addr{netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("fd00::2")} {
 		<-on(t, client, func() {
-			r, err := Probe(context.Background(), "eth0", addr, 500*time.Millisecond)
+			r, err := new(Prober).Probe(context.Background(), "eth0", addr, 500*time.Millisecond)
 			if err != nil || len(r.Answers) != 1 || r.Answers[0].MAC != macOf(w.Machine("first")) || r.Answers[0].Unasked != 0 || r.Source.IsValid() {
 				t.Errorf("%s: %+v, %v", addr, r, err)
 			}
@@ -319,14 +319,14 @@ func TestProbeErrorsAndCancel(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(100*time.Millisecond, cancel)
 		start := time.Now()
-		if r, err := Probe(ctx, "eth0", vip, time.Hour); err != nil || r.Asked == 0 || time.Since(start) > 10*time.Second {
+		if r, err := new(Prober).Probe(ctx, "eth0", vip, time.Hour); err != nil || r.Asked == 0 || time.Since(start) > 10*time.Second {
 			t.Errorf("cancelled: %+v, %v after %s", r, err, time.Since(start))
 		}
 		for iface, want := range map[string]string{
 			"eth9": `interface "eth9": no such network interface`,
 			"lo":   `interface "lo": the interface is not an Ethernet interface`,
 		} {
-			if _, err := Probe(context.Background(), iface, vip, time.Second); err == nil || err.Error() != want {
+			if _, err := new(Prober).Probe(context.Background(), iface, vip, time.Second); err == nil || err.Error() != want {
 				t.Errorf("%s: got %v, want %s", iface, err, want)
 			}
 		}
@@ -428,13 +428,13 @@ func TestProbeDoesNotClaimOwnAddress(t *testing.T) {
 		speak(t, client, addr)
 		neighbour(t, client, addr, macOf(first), 5*time.Second)
 		<-on(t, first, func() {
-			if r, err := Probe(context.Background(), "eth0", addr, 300*time.Millisecond); err != nil || len(r.Answers) != 0 {
+			if r, err := new(Prober).Probe(context.Background(), "eth0", addr, 300*time.Millisecond); err != nil || len(r.Answers) != 0 {
 				t.Errorf("%s: %+v, %v", addr, r, err)
 			}
 		})
 		give(t, client, addr) // both hosts have the address now, and the client sends requests for it
 		<-on(t, client, func() {
-			r, err := Probe(context.Background(), "eth0", addr, 300*time.Millisecond)
+			r, err := new(Prober).Probe(context.Background(), "eth0", addr, 300*time.Millisecond)
 			if err != nil || len(r.Answers) != 1 || r.Source == addr {
 				t.Errorf("%s: %+v, %v", addr, r, err)
 			}

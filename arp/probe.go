@@ -52,11 +52,6 @@ type Prober struct {
 	Notify func(mac frame.MAC, kind frame.Kind, after time.Duration)
 }
 
-// Probe runs a probe with default settings: see [Prober.Probe].
-func Probe(ctx context.Context, iface string, addr netip.Addr, window time.Duration) (Result, error) {
-	return Prober{}.Probe(ctx, iface, addr, window)
-}
-
 // Probe sends requests for addr on an interface, and listens for the duration of window. It returns every MAC that claims the
 // address, in responses or other frames, except this host's own. If ctx ends earlier, Probe returns without an error.
 //

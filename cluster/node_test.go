@@ -70,7 +70,7 @@ func (n *node) metric(t *testing.T, name string, labels ...string) (sum float64)
 func options(name string) Options {
 	return Options{
 		Name: name, Role: Director, Label: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"),
-		Keys: [][]byte{testKey}, Timing: FastTiming(), Version: "v1", RememberFor: time.Minute,
+		Keys: [][]byte{testKey}, Timing: fastTiming(), Version: "v1", RememberFor: time.Minute,
 	}
 }
 
@@ -779,5 +779,15 @@ func TestRestart(t *testing.T) {
 			_ = b.Send("a", c["a"].Address(), testKind, []byte("second life"))
 			until(t, time.Second, "message of the second life", func() bool { return len(c["a"].received()) == 2 })
 		})
+	}
+}
+
+// fastTiming returns settings for tests on one host.
+func fastTiming() Timing {
+	return Timing{
+		ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 50 * time.Millisecond, SuspicionMult: 2,
+		GossipInterval: 20 * time.Millisecond, PushPullInterval: time.Second,
+		ReconnectInterval: 200 * time.Millisecond, GossipToTheDeadTime: 2 * time.Second, DeadNodeReclaimTime: 500 * time.Millisecond,
+		StreamTimeout: 2 * time.Second, LeaveTimeout: time.Second,
 	}
 }

@@ -99,16 +99,6 @@ func QuietTiming() Timing {
 	return t
 }
 
-// FastTiming returns settings for tests on one host.
-func FastTiming() Timing {
-	return Timing{
-		ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 50 * time.Millisecond, SuspicionMult: 2,
-		GossipInterval: 20 * time.Millisecond, PushPullInterval: time.Second,
-		ReconnectInterval: 200 * time.Millisecond, GossipToTheDeadTime: 2 * time.Second, DeadNodeReclaimTime: 500 * time.Millisecond,
-		StreamTimeout: 2 * time.Second, LeaveTimeout: time.Second,
-	}
-}
-
 // Options configures a node.
 type Options struct {
 	Name  string // unique in the cluster; ValidName

@@ -49,16 +49,6 @@ const (
 	OpReply   Op = 2
 )
 
-func (o Op) String() string {
-	switch o {
-	case OpRequest:
-		return "request"
-	case OpReply:
-		return "reply"
-	}
-	return fmt.Sprintf("operation %d", uint16(o))
-}
-
 // ARPLen is the length in bytes of an ARP packet for IPv4 over Ethernet.
 const ARPLen = 28
 

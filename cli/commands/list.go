@@ -178,7 +178,7 @@ func list(ctx context.Context, c *cli.Context, client *ipvs.Client) error {
 		return client.EachDestination(ctx, services, each)
 	})
 	if json {
-		return ipvsadm.WriteMarkedTableJSON(w, info, services, destinations, portMarksOf(services))
+		return ipvsadm.WriteTableJSON(w, info, services, destinations, portMarksOf(services))
 	}
 	o := ipvsadm.Options{Exact: c.Bool("exact"), NoSort: c.Bool("nosort"), Marks: portMarksOf(services)}
 	for _, l := range listed {

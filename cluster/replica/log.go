@@ -205,22 +205,6 @@ func (l Log) Restate(epoch uint64) (Log, Entry, bool, error) {
 	return l.with(item{head.Ref(), head}), head, true, nil
 }
 
-// Rollback appends the content of an earlier version as a new change.
-func (l Log) Rollback(epoch uint64, base, to Version, m Meta) (Log, Entry, error) {
-	old, err := l.Get(to)
-	if err != nil {
-		return l, Entry{}, err
-	}
-	return l.Propose(epoch, base, old.Content, rollbackMeta(to, m))
-}
-
-func rollbackMeta(to Version, m Meta) Meta {
-	if m.What == "" {
-		m.What = "rollback to " + to.String()
-	}
-	return m
-}
-
 // Append adds a change that another director ordered. It returns false and changes nothing if the log already
 // contains the change or a later one based on it. An error means that the change was rejected.
 func (l Log) Append(e Entry) (Log, bool, error) {

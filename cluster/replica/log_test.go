@@ -161,9 +161,12 @@ func TestHistory(t *testing.T) {
 	if _, err := l.Get(Version{1, 10}); !errors.Is(err, ErrUnknown) {
 		t.Errorf("%v", err)
 	}
-	l, e, err := l.Rollback(2, Version{1, 60}, Version{1, 20}, meta("me"))
-	if err != nil || string(e.Content) != "text 19" || e.What != "rollback to 1.20" || e.Version != (Version{2, 61}) {
+	if e, err := l.Get(Version{1, 20}); err != nil || string(e.Content) != "text 19" {
 		t.Errorf("%+v, %v", e, err)
+	}
+	l, e := mustPropose(t, l, 2, "text 19")
+	if e.Version != (Version{2, 61}) {
+		t.Errorf("%+v", e)
 	}
 	l, re, ok, err := l.Restate(7)
 	if err != nil || !ok || re.Version != (Version{7, 61}) || l.Len() != MaxHistory {

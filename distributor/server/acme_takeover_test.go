@@ -25,7 +25,7 @@ func TestChildDistributor(t *testing.T) {
 	if path == "" {
 		t.Skip("runs as a child process of other tests")
 	}
-	if err := Run(t.Context(), newProcess(t, path, slog.New(slog.NewTextHandler(os.Stderr, nil)))); err != nil {
+	if err := Run(t.Context(), newProcess(t, path, slog.New(slog.NewTextHandler(os.Stderr, nil))), Upgrades{}); err != nil {
 		t.Fatal(err)
 	}
 }

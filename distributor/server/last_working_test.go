@@ -48,7 +48,9 @@ func TestRejectedSpecifications(t *testing.T) {
 	filetest.Replace(t, path, fmt.Sprintf("distributor: {threads: 1, socket: \"\", acme_storage: acme.json}\nhttp: {listen: \"\"}\n"+
 		"cluster: {name: l1, address: %q, key_file: key, voters: [{name: d1, address: %q}]}\n", nettest.Free(t), d1.Address()))
 	run := func() (stop func()) {
-		return runtest.Start(t, func(ctx context.Context) error { return Run(ctx, newProcess(t, path, slog.New(slog.DiscardHandler))) })
+		return runtest.Start(t, func(ctx context.Context) error {
+			return Run(ctx, newProcess(t, path, slog.New(slog.DiscardHandler)), Upgrades{})
+		})
 	}
 	await := func(body, rejected string) {
 		t.Helper()

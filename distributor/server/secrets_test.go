@@ -46,7 +46,7 @@ http: {listen: "%s", tls: {listen: "%s", cert: %[1]s/cert, key: %[1]s/key, users
 	filetest.Write(t, dir+"/d.yaml", file)
 	var log logtest.Buffer
 	p := newProcess(t, dir+"/d.yaml", slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
-	runtest.Start(t, func(ctx context.Context) error { return Run(ctx, p) })
+	runtest.Start(t, func(ctx context.Context) error { return Run(ctx, p, Upgrades{}) })
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: certfile.Pool([]*x509.Certificate{cert.Leaf})}}}
 	defer client.CloseIdleConnections()
 	send := func(role, route, body string) (int, string) {

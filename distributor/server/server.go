@@ -53,11 +53,8 @@ func (g *group) stop() {
 	g.all.Wait()
 }
 
-// Run serves until ctx ends, and then until active requests and connections are complete.
-func Run(ctx context.Context, o *daemon.Process) error { return RunUpgradable(ctx, o, Upgrades{}) }
-
-// RunUpgradable is like [Run], but also ends after a new process has replaced this one and the last connection is closed.
-func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
+// Run serves until ctx ends or a new process has replaced this one, and then until active requests and connections are complete.
+func Run(ctx context.Context, o *daemon.Process, u Upgrades) error {
 	since := process.SignatureOf(o.Config)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

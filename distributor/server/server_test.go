@@ -47,7 +47,7 @@ func start(t *testing.T, file string) (rewrite func(string)) {
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, newProcess(t, path, slog.New(slog.NewTextHandler(t.Output(), nil))))
+		ended <- Run(ctx, newProcess(t, path, slog.New(slog.NewTextHandler(t.Output(), nil))), Upgrades{})
 	}()
 	t.Cleanup(func() {
 		stop()
@@ -192,7 +192,7 @@ func TestAStopIsExtendedWhileItDrains(t *testing.T) {
 	defer stop()
 	ended, answer := make(chan error, 1), make(chan string, 1)
 	go func() {
-		ended <- Run(ctx, newProcess(t, file, slog.New(slog.NewTextHandler(t.Output(), nil))))
+		ended <- Run(ctx, newProcess(t, file, slog.New(slog.NewTextHandler(t.Output(), nil))), Upgrades{})
 	}()
 	await("READY=1")
 	go func() { answer <- ask("http://" + at) }()

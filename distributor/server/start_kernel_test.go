@@ -34,7 +34,7 @@ routes: [{answer: 204}]
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	var log logtest.Buffer
-	go func() { ended <- Run(ctx, newProcess(t, path, slog.New(slog.NewTextHandler(&log, nil)))) }()
+	go func() { ended <- Run(ctx, newProcess(t, path, slog.New(slog.NewTextHandler(&log, nil))), Upgrades{}) }()
 	defer func() {
 		stop()
 		if err := <-ended; err != nil {

@@ -183,13 +183,9 @@ func serverJSON(d *ipvs.DestinationEntry) ServerJSON {
 	return j
 }
 
-// WriteTableJSON prints the table as a [TableJSON], sorted by the keys of services and servers.
-func WriteTableJSON(w io.Writer, info ipvs.Info, services []ipvs.ServiceEntry, destinations Destinations) error {
-	return WriteMarkedTableJSON(w, info, services, destinations, nil)
-}
-
-// WriteMarkedTableJSON is like [WriteTableJSON], and adds the ports of services by firewall mark. marks may be nil.
-func WriteMarkedTableJSON(w io.Writer, info ipvs.Info, services []ipvs.ServiceEntry, destinations Destinations, marks Marks) error {
+// WriteTableJSON prints the table as a [TableJSON], sorted by the keys of services and servers. It adds the ports of services by
+// firewall mark; marks may be nil.
+func WriteTableJSON(w io.Writer, info ipvs.Info, services []ipvs.ServiceEntry, destinations Destinations, marks Marks) error {
 	version, err := json.Marshal(info.Version)
 	if err != nil {
 		return err

@@ -80,7 +80,7 @@ func TestTable(t *testing.T) {
 func TestJSON(t *testing.T) {
 	info, services := sample()
 	var b bytes.Buffer
-	if err := WriteTableJSON(&b, info, services, nil); err != nil {
+	if err := WriteTableJSON(&b, info, services, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	golden.Check(t, "table.json", b.String())
@@ -89,7 +89,7 @@ func TestJSON(t *testing.T) {
 		t.Errorf("%+v, %v", table, err)
 	}
 	b.Reset()
-	if err := WriteTableJSON(&b, info, nil, nil); err != nil {
+	if err := WriteTableJSON(&b, info, nil, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	golden.Check(t, "empty.json", b.String())

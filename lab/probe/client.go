@@ -86,12 +86,6 @@ func attempts(ctx context.Context, w *Writer, d time.Duration, try func(n int, e
 	wg.Wait()
 }
 
-// Connect opens a new TCP connection to target every d, requests a page and closes the connection. It runs until ctx ends and then waits for
-// running attempts, which have a timeout.
-func Connect(ctx context.Context, w *Writer, target netip.AddrPort, d, timeout time.Duration) {
-	Pages(ctx, w, PageOptions{Target: target, Every: d, Timeout: timeout})
-}
-
 // PageOptions configure [Pages].
 type PageOptions struct {
 	Target         netip.AddrPort
@@ -100,7 +94,8 @@ type PageOptions struct {
 	Every, Timeout time.Duration
 }
 
-// Pages is like [Connect], for a specific page, and for a client with several addresses.
+// Pages opens a new TCP connection at each interval, requests a page and closes the connection. It runs until ctx ends and then waits for
+// running attempts, which have a timeout.
 func Pages(ctx context.Context, w *Writer, o PageOptions) {
 	request := []byte("GET " + cmp.Or(o.Path, "/") + " HTTP/1.1\r\nHost: " + cmp.Or(o.Host, o.Target.String()) + "\r\nConnection: close\r\n\r\n")
 	attempts(ctx, w, o.Every, func(n int, e *Event) error {

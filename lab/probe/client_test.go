@@ -66,7 +66,7 @@ func measure(t *testing.T, serve func(context.Context, *Writer) error, ask func(
 func TestConnectNamesServerAndClient(t *testing.T) {
 	ap := nettest.Free(t)
 	s := measure(t, func(ctx context.Context, w *Writer) error { return HTTP(ctx, w, HTTPOptions{Listen: ap}) },
-		func(ctx context.Context, w *Writer) { Connect(ctx, w, ap, 5*time.Millisecond, time.Second) }, OK, 20)
+		func(ctx context.Context, w *Writer) { connect(ctx, w, ap, time.Second) }, OK, 20)
 	got := s.Connections(Window{0, Now()})
 	if got.OK < 20 || got.Failed != 0 || len(got.Servers()) != 1 {
 		t.Errorf("got %+v", got)
@@ -99,12 +99,12 @@ func TestPagesWithURLAndSourceAddresses(t *testing.T) {
 
 func TestConnectDistinguishesRefusalFromTimeout(t *testing.T) {
 	ap := nettest.Free(t)
-	s := measure(t, nil, func(ctx context.Context, w *Writer) { Connect(ctx, w, ap, 5*time.Millisecond, time.Second) }, Fail, 5)
+	s := measure(t, nil, func(ctx context.Context, w *Writer) { connect(ctx, w, ap, time.Second) }, Fail, 5)
 	if got := s.Connections(Window{0, Now()}); got.OK != 0 || got.Errors["refused"] < 5 {
 		t.Errorf("got %+v", got)
 	}
 	silent := nettest.Listen(t, "tcp", "127.0.0.1:0").Addr().(*net.TCPAddr).AddrPort() // accepts connections in the kernel, but never responds
-	s = measure(t, nil, func(ctx context.Context, w *Writer) { Connect(ctx, w, silent, 5*time.Millisecond, 50*time.Millisecond) }, Fail, 5)
+	s = measure(t, nil, func(ctx context.Context, w *Writer) { connect(ctx, w, silent, 50*time.Millisecond) }, Fail, 5)
 	if got := s.Connections(Window{0, Now()}); got.OK != 0 || got.Errors["timeout"] < 5 {
 		t.Errorf("got %+v", got)
 	}
@@ -208,7 +208,7 @@ func TestLoadPage(t *testing.T) {
 	measure(t, func(ctx context.Context, w *Writer) error {
 		return HTTP(ctx, w, HTTPOptions{Listen: ap, ServiceTime: time.Millisecond})
 	}, func(ctx context.Context, w *Writer) {
-		Connect(ctx, w, ap, 5*time.Millisecond, time.Second)
+		connect(ctx, w, ap, time.Second)
 		resp, err := http.Get("http://" + ap.String() + LoadPage)
 		if err != nil {
 			t.Error(err)
@@ -219,4 +219,9 @@ func TestLoadPage(t *testing.T) {
 			t.Errorf("the page is %q, %v", b, err)
 		}
 	}, OK, 5)
+}
+
+// connect requests a page every 5 ms, until ctx ends.
+func connect(ctx context.Context, w *Writer, target netip.AddrPort, timeout time.Duration) {
+	Pages(ctx, w, PageOptions{Target: target, Every: 5 * time.Millisecond, Timeout: timeout})
 }

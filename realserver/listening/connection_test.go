@@ -54,7 +54,8 @@ func TestConnections(t *testing.T) {
 			defer server.Close()
 			find := func(addrs ...netip.Addr) *Connection {
 				t.Helper()
-				list, err := sockets.Connections(addrs)
+				var list []Connection
+				err := sockets.EachConnection(addrs, func(c Connection) { list = append(list, c) })
 				if err != nil {
 					t.Fatal(err)
 				}

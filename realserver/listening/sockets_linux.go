@@ -167,15 +167,7 @@ func (s *Sockets) list(out []Listener, q sockdiag.Query, wanted func(port uint16
 	return out, nil
 }
 
-// Connections lists the TCP connections to the given addresses of this host, including those in the handshake.
-func (s *Sockets) Connections(addrs []netip.Addr) (out []Connection, err error) {
-	if err := s.EachConnection(addrs, func(c Connection) { out = append(out, c) }); err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-// EachConnection is like [Sockets.Connections], but calls f for each connection, and keeps none.
+// EachConnection calls f for each TCP connection to the given addresses of this host, including those in the handshake.
 func (s *Sockets) EachConnection(addrs []netip.Addr, f func(Connection)) error {
 	wanted := addressSet(addrs)
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {

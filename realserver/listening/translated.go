@@ -24,21 +24,13 @@ type Translated struct {
 	Unanswered bool // a TCP connection whose SYN has no reply yet
 }
 
-// Translations lists the translated flows to the given addresses, from the kernel's connection tracking.
-func Translations(addrs []netip.Addr) (out []Translated, err error) {
-	if err := EachTranslation(addrs, func(t Translated) { out = append(out, t) }); err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // From include/uapi/linux/netfilter/nfnetlink_conntrack.h and nf_conntrack_common.h.
 const (
 	attrStatusMask = 26     // CTA_STATUS_MASK
 	statusDstNAT   = 1 << 5 // IPS_DST_NAT
 )
 
-// EachTranslation is like [Translations], but calls f for each flow, and keeps none.
+// EachTranslation calls f for each translated flow to the given addresses, from the kernel's connection tracking.
 func EachTranslation(addrs []netip.Addr, f func(Translated)) error {
 	if netSetting("netfilter/nf_conntrack_count") == 0 { // a request would load the modules
 		return nil

@@ -31,7 +31,8 @@ func TestTranslatedConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	got, err := Translations([]netip.Addr{vip.Addr()})
+	var got []Translated
+	err = EachTranslation([]netip.Addr{vip.Addr()}, func(x Translated) { got = append(got, x) })
 	if err != nil || len(got) != 1 {
 		t.Fatalf("got %+v, %v", got, err)
 	}
