@@ -3,31 +3,31 @@ package api
 import (
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/notify"
 )
 
 // Cluster is the state of a cluster, as known to a director. Durations are in seconds.
 type Cluster struct {
-	Node        string          `json:"node"`                 // the reporting director
-	ID          string          `json:"cluster_id,omitempty"` // distinguishes it from clusters with the same label and key
-	Label       string          `json:"label"`
-	Mode        string          `json:"mode"` // lease, priority or Standalone
-	Lease       float64         `json:"lease_seconds"`
-	Fingerprint string          `json:"fingerprint"` // of voters, mode and lease
-	Started     time.Time       `json:"started"`
-	Maintenance bool            `json:"maintenance"`
-	Fence       string          `json:"fence"` // how the kernel enforces the lease, or why it does not
-	Spec        Spec            `json:"spec"`
-	Groups      []Group         `json:"groups"`
-	Members     []Member        `json:"members"`
-	Sync        SyncReport      `json:"sync"`
-	Checks      []health.Report `json:"checks"`
-	Drains      []DrainedServer `json:"drains,omitempty"`
-	Notify      []notify.Status `json:"notify,omitempty"`
-	Warnings    []string        `json:"warnings,omitempty"` // the texts of Problems
-	Problems    []Problem       `json:"problems,omitempty"` // that the reporting director has found in its cluster
+	Node        string               `json:"node"`                 // the reporting director
+	ID          string               `json:"cluster_id,omitempty"` // distinguishes it from clusters with the same label and key
+	Label       string               `json:"label"`
+	Mode        string               `json:"mode"` // lease, priority or Standalone
+	Lease       float64              `json:"lease_seconds"`
+	Fingerprint string               `json:"fingerprint"` // of voters, mode and lease
+	Started     time.Time            `json:"started"`
+	Maintenance bool                 `json:"maintenance"`
+	Fence       string               `json:"fence"` // how the kernel enforces the lease, or why it does not
+	Spec        Spec                 `json:"spec"`
+	Groups      []Group              `json:"groups"`
+	Members     []Member             `json:"members"`
+	Sync        SyncReport           `json:"sync"`
+	Checks      []healthcheck.Report `json:"checks"`
+	Drains      []DrainedServer      `json:"drains,omitempty"`
+	Notify      []notify.Status      `json:"notify,omitempty"`
+	Warnings    []string             `json:"warnings,omitempty"` // the texts of Problems
+	Problems    []Problem            `json:"problems,omitempty"` // that the reporting director has found in its cluster
 
 	Directors []string  `json:"directors,omitempty"` // the configured ones
 	BGPVIPs   []string  `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp

@@ -4,18 +4,18 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Distributor is the response of a distributor to GET /v1/status.
 type Distributor struct {
-	Version   string           `json:"version"`
-	PID       int              `json:"pid"`
-	Started   time.Time        `json:"started"`
-	Engine    string           `json:"engine"` // of the event loops: epoll or io_uring
-	Routes    []RouteTraffic   `json:"routes"` // in the order of the file
-	Pools     []balance.Status `json:"pools"`
-	Listeners []Listener       `json:"listeners"`
+	Version   string                `json:"version"`
+	PID       int                   `json:"pid"`
+	Started   time.Time             `json:"started"`
+	Engine    string                `json:"engine"` // of the event loops: epoll or io_uring
+	Routes    []RouteTraffic        `json:"routes"` // in the order of the file
+	Pools     []admin.BalanceStatus `json:"pools"`
+	Listeners []Listener            `json:"listeners"`
 	// Refused counts the requests that the distributor answered itself without a matching route action, by reason.
 	Refused      map[string]uint64 `json:"refused"`
 	Certificates []Certificate     `json:"certificates,omitempty"` // of https listeners

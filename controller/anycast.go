@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -33,15 +32,10 @@ func GroupOf(v *spec.VIP) string {
 	return v.Group
 }
 
-// hasAnycast reports whether a file has anycast VIPs.
-func hasAnycast(f *spec.File) bool {
-	return slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return v.IsAnycast() })
-}
-
 // adoptAnycast makes this director active for the anycast VIPs if its predecessor was active for them and has been killed. The VIPs are
 // still on this host, and routers have not noticed the restart.
 func (g *vipGroups) adoptAnycast(ctx context.Context) {
-	if !g.opts.clustered() || !hasAnycast(g.file) || g.active(AnycastGroup) {
+	if !g.opts.clustered() || !g.file.HasAnycast() || g.active(AnycastGroup) {
 		return
 	}
 	addrs, err := g.kernel.Addresses(ctx)
@@ -63,7 +57,7 @@ func (g *vipGroups) adoptAnycast(ctx context.Context) {
 // usesOwnChecks reports whether this director uses the results of its own health checks. Serving anycast VIPs is not sufficient,
 // because one director checks them for all.
 func (g *vipGroups) usesOwnChecks() bool {
-	if !g.opts.clustered() || !hasAnycast(g.file) {
+	if !g.opts.clustered() || !g.file.HasAnycast() {
 		return g.anyActive()
 	}
 	return g.active(g.opts.Leading) || slices.ContainsFunc(g.activeGroups(), func(group string) bool { return group != AnycastGroup })
@@ -98,14 +92,6 @@ func advertisedByOthers(f *spec.File) map[vipKey]bool {
 		out[k] = f.Spec.VIPs[i].Announce == spec.ByOthers
 	}
 	return out
-}
-
-// arrivalInterface returns the interface on which packets for a VIP arrive.
-func arrivalInterface(v *spec.VIP, f *spec.File) string {
-	if v.IsAnycast() {
-		return f.Director.Interface
-	}
-	return cmp.Or(v.Interface, f.Director.Interface)
 }
 
 // standaloneLifetime outlasts any hang or crash. It is finite, because a permanent address counts as that of another program.

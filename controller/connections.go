@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -61,25 +61,6 @@ type Sync struct {
 	Mode      SyncMode
 }
 
-// SyncStatus is the state of the kernel's connection synchronisation.
-type SyncStatus struct {
-	Role    string         `json:"role"` // master, backup, "master and backup" or none, as last seen
-	Want    string         `json:"want"` // the desired role
-	Daemons []DaemonStatus `json:"daemons"`
-	Error   string         `json:"error,omitempty"`
-}
-
-// DaemonStatus is a sync daemon of the kernel.
-type DaemonStatus struct {
-	Role      string     `json:"role"`
-	Interface string     `json:"interface"`
-	ID        uint8      `json:"id"`
-	Group     netip.Addr `json:"group"`
-	Port      uint16     `json:"port"`
-	TTL       uint8      `json:"ttl"`
-	MaxLen    uint16     `json:"max_len"`
-}
-
 // syncDaemon returns the configuration of the master daemon.
 func (g *vipGroups) syncDaemon() ipvs.Daemon {
 	s := g.opts.Sync
@@ -110,14 +91,14 @@ func (g *vipGroups) syncDaemon() ipvs.Daemon {
 }
 
 // syncStatus returns nil if connections are not synchronised.
-func (g *vipGroups) syncStatus() *SyncStatus {
+func (g *vipGroups) syncStatus() *directorstatus.SyncStatus {
 	if g.opts.Sync == nil {
 		return nil
 	}
 	have, want := g.handover.Daemons()
-	s := &SyncStatus{Role: handover.Roles(have), Want: handover.Roles(want), Daemons: []DaemonStatus{}, Error: errorText(g.handover.Err())}
+	s := &directorstatus.SyncStatus{Role: handover.Roles(have), Want: handover.Roles(want), Daemons: []directorstatus.DaemonStatus{}, Error: errorText(g.handover.Err())}
 	for _, d := range have {
-		s.Daemons = append(s.Daemons, DaemonStatus{Role: d.Role.String(), Interface: d.Interface, ID: d.SyncID, Group: d.Group, Port: d.Port, TTL: d.TTL, MaxLen: d.MaxLen})
+		s.Daemons = append(s.Daemons, directorstatus.DaemonStatus{Role: d.Role.String(), Interface: d.Interface, ID: d.SyncID, Group: d.Group, Port: d.Port, TTL: d.TTL, MaxLen: d.MaxLen})
 	}
 	return s
 }
@@ -135,7 +116,7 @@ func (l loop) Facts() handover.Facts { return l.g.facts() }
 
 // facts returns the state that a handover depends on.
 func (g *vipGroups) facts() handover.Facts {
-	f := handover.Facts{Daemon: g.syncDaemon(), Groups: g.groups, Active: g.activeGroups(), Both: hasAnycast(g.file), VIPs: make([]handover.VIP, len(g.keys)), Table: g.table.desired(), Connections: g.table.connectionCount()}
+	f := handover.Facts{Daemon: g.syncDaemon(), Groups: g.groups, Active: g.activeGroups(), Both: g.file.HasAnycast(), VIPs: make([]handover.VIP, len(g.keys)), Table: g.table.desired(), Connections: g.table.connectionCount()}
 	f.Ports, f.Drained = make(map[ipvs.Key]spec.Ports), make(map[owned.Server]bool)
 	for i := range g.file.Spec.Services {
 		s := &g.file.Spec.Services[i]
@@ -218,14 +199,6 @@ func (g *vipGroups) keepSync(ctx context.Context) error {
 		return nil
 	}
 	return g.handover.Leave()
-}
-
-// ConnectionStatus counts the connections of the services in the table, as of the last listing. On a backup, these are the connections that
-// it has received, so two directors can be compared.
-type ConnectionStatus struct {
-	Active   uint64    `json:"active"`
-	Inactive uint64    `json:"inactive"`
-	At       time.Time `json:"at"`
 }
 
 // Introduce sends all connections to a director that has just joined, if this director is active. The kernel would only send each

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"

@@ -8,9 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/conntable"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/ipvs"
@@ -103,25 +104,6 @@ func (d *drains) released(service ipvs.Key, server ipvs.DestKey) bool {
 // DrainEvent is a step of the drain of a real server: State is serving, draining, drained or expired, and Bad means that connections were left.
 // Existing programs require a separate type.
 type DrainEvent health.Event
-
-// DrainStatus is the state of a draining real server.
-type DrainStatus struct {
-	Service    string    `json:"service"` // such as "TCP 192.0.2.10:80"
-	Name       string    `json:"name"`    // of the service
-	Server     string    `json:"server"`  // address and port
-	ServerName string    `json:"server_name"`
-	State      string    `json:"state"` // draining, drained or expired
-	Since      time.Time `json:"since"`
-	Until      time.Time `json:"until,omitzero"` // the deadline
-	Then       string    `json:"then"`           // keep or remove
-	Active     uint64    `json:"active"`
-	Inactive   uint64    `json:"inactive"`
-	Persistent uint64    `json:"persistent"`
-	Text       string    `json:"text"` // the progress, such as "12 connections, 25 s left"
-
-	Asked   time.Time `json:"-"` // when the drain was requested, by the clock of the requesting host; zero if unknown
-	Counted bool      `json:"-"` // this director is active for the service and has counted the connections itself
-}
 
 // ages returns how long drains have lasted according to the active director, by the times at which they were requested; nil if unknown.
 func (t *table) ages() map[int64]time.Duration {
@@ -329,8 +311,8 @@ func (t *table) reportDrain(s *spec.Service, r *spec.RealServer, before drain.Re
 }
 
 // drainStatus returns the draining real servers in the order of the file.
-func (t *table) drainStatus(now time.Time) []DrainStatus {
-	out := []DrainStatus{}
+func (t *table) drainStatus(now time.Time) []directorstatus.DrainStatus {
+	out := []directorstatus.DrainStatus{}
 	if len(t.drains.verdicts) == 0 {
 		return out
 	}
@@ -343,7 +325,7 @@ func (t *table) drainStatus(now time.Time) []DrainStatus {
 			if !ok {
 				continue
 			}
-			out = append(out, DrainStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, State: v.State.String(),
+			out = append(out, directorstatus.DrainStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, State: v.State.String(),
 				Since: v.Since, Until: v.Until, Then: drain.Requested(r).Then(), Active: v.Counts.Active, Inactive: v.Counts.Inactive, Persistent: v.Counts.Persistent,
 				Text: t.drainText(k, now), Asked: drain.Requested(r).Since, Counted: v.Counts.Known})
 		}

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 )
 
 // KubeProxy is the code of a Kubernetes Service whose director is itself a node.
-const KubeProxy ProblemCode = "kube-proxy"
+const KubeProxy directorstatus.ProblemCode = "kube-proxy"
 
 // Defaults of Kubernetes: the health port of kube-proxy, and the range from which the health ports of Services are allocated.
 const (
@@ -31,7 +32,7 @@ type kubeProxy struct {
 
 // problems returns the services whose packets kube-proxy takes. Only services that check a health port of kube-proxy count, because it
 // ignores other addresses, such as a VIP of the API server. procNet is /proc/net.
-func (k *kubeProxy) problems(s *spec.Spec, procNet fs.FS, now time.Time) (out []Problem) {
+func (k *kubeProxy) problems(s *spec.Spec, procNet fs.FS, now time.Time) (out []directorstatus.Problem) {
 	for i := range s.Services {
 		if !slices.ContainsFunc(s.Services[i].Checks, checksKubeProxy) {
 			continue
@@ -42,7 +43,7 @@ func (k *kubeProxy) problems(s *spec.Spec, procNet fs.FS, now time.Time) (out []
 		if !k.found {
 			return nil
 		}
-		out = append(out, Problem{Code: KubeProxy, Service: s.Services[i].Name,
+		out = append(out, directorstatus.Problem{Code: KubeProxy, Service: s.Services[i].Name,
 			Text: "this director is a Kubernetes node, and kube-proxy takes the packets before IPVS sees them",
 			Fix:  "move the director to a host that is not a node"})
 	}

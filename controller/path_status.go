@@ -2,60 +2,28 @@ package controller
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// PathStatus is a change of the forwarding method, tunnel or port of a real server that is in progress.
-type PathStatus struct {
-	Service    string `json:"service"` // such as "TCP 192.0.2.10:80"
-	Name       string `json:"name"`    // of the service
-	Server     string `json:"server"`  // configured address and port
-	ServerName string `json:"server_name"`
-	From       string `json:"from"` // such as "direct routing"
-	To         string `json:"to"`
-	// Switched is set once new connections use the new path. The old one then remains for its connections.
-	Switched    bool   `json:"switched"`
-	Failure     string `json:"failure,omitempty"`     // of the last probe of the new path
-	Connections int    `json:"connections,omitempty"` // that may still use the old path after the switch; absent before the first count
-	// Waits is the reason why they are not counted exactly yet.
-	Waits string `json:"waits,omitempty"`
-
-	Key ipvs.Key         `json:"-"` // of the service
-	Old ipvs.Destination `json:"-"` // the old path
-}
-
-// Text describes the state of the change in a sentence about the real server, without its subject.
-func (p *PathStatus) Text() string {
-	switch {
-	case p.Waits != "":
-		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended; %s", p.To, p.From, p.Waits)
-	case p.Switched && p.Connections == 0: // they may not have been counted yet
-		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended", p.To, p.From)
-	case p.Switched:
-		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended (%d open)", p.To, p.From, p.Connections)
-	case p.Failure != "":
-		return fmt.Sprintf("still uses %s, because %s does not work: %s", p.From, p.To, p.Failure)
-	}
-	return fmt.Sprintf("still uses %s, because no probe has passed with %s yet", p.From, p.To)
-}
-
 // Paths returns the specification that the controller has accepted, and its changes of path in progress. It does not block.
-func (c *Controller) Paths() (*spec.Spec, []PathStatus) { return c.table.publishedPaths() }
+func (c *Controller) Paths() (*spec.Spec, []directorstatus.PathStatus) {
+	return c.table.publishedPaths()
+}
 
-func (t *table) publishedPaths() (*spec.Spec, []PathStatus) {
+func (t *table) publishedPaths() (*spec.Spec, []directorstatus.PathStatus) {
 	p := t.published.Load()
 	return p.spec, slices.Clone(p.paths)
 }
 
 // statusOf returns the changes of path by service, in the order of the file, and by server.
-func (t *table) statusOf(p paths) (out []PathStatus) {
+func (t *table) statusOf(p paths) (out []directorstatus.PathStatus) {
 	for i := 0; i < len(t.file.Spec.Services) && len(p) > 0; i++ {
 		s := &t.file.Spec.Services[i]
 		changes := p[s.Key]
@@ -70,7 +38,7 @@ func (t *table) statusOf(p paths) (out []PathStatus) {
 		for _, k := range slices.SortedFunc(maps.Keys(changes), ipvs.DestKey.Compare) {
 			r := cmp.Or(servers[k], &spec.RealServer{Name: k.Addr.String(), Destination: ipvs.Destination{DestKey: k}})
 			for _, c := range changes[k] {
-				x := PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key, Old: c.From,
+				x := directorstatus.PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key, Old: c.From,
 					From: spec.DescribePath(&c.From), To: spec.DescribePath(&c.To), Switched: c.Step != health.PathProbing, Failure: c.Failure}
 				if old := t.oldPaths.all[oldPathKey{s.Key, c.From}]; old != nil && x.Switched {
 					x.Connections, x.Waits = old.open, t.slowReading(oldPathTimeout)
@@ -88,7 +56,7 @@ func (t *table) logPaths(next paths) {
 		oldPathKey
 		switched bool
 	}
-	before := make(map[key]PathStatus)
+	before := make(map[key]directorstatus.PathStatus)
 	for _, x := range t.statusOf(t.paths) {
 		before[key{oldPathKey{x.Key, x.Old}, x.Switched}] = x
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -41,21 +42,21 @@ func (m *portMarks) apply(f *spec.File) {
 }
 
 // problems returns the services of f whose packets may lack their mark, and one of those at whose addresses other ports may be open.
-func (m *portMarks) problems(f *spec.File) (out []Problem) {
+func (m *portMarks) problems(f *spec.File) (out []directorstatus.Problem) {
 	if m.err == nil {
 		return nil
 	}
 	services := f.Spec.Services
 	for i := range services {
 		if services[i].MultiPort() {
-			out = append(out, Problem{Code: PortsUnmarked, Service: services[i].Name, Outage: true,
+			out = append(out, directorstatus.Problem{Code: directorstatus.PortsUnmarked, Service: services[i].Name, Outage: true,
 				Text: "its packets cannot be marked: " + m.err.Error(),
 				Fix:  "correct that, or use one service for each port"})
 		}
 	}
 	for i := range services {
 		if f.FromSource(services[i].Addr) {
-			return append(out, Problem{Code: portsOpen, Service: services[i].Name,
+			return append(out, directorstatus.Problem{Code: directorstatus.PortsOpen, Service: services[i].Name,
 				Text: "the director's own ports may be open at this and other VIPs of sources: " + m.err.Error(),
 				Fix:  "run drover doctor, which checks the kernel's support for BPF filters"})
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -19,7 +20,7 @@ func TestMissingFilterIsNoOutageOfSources(t *testing.T) {
 	}
 	f, _ = f.WithSources(map[string]*spec.Spec{"s": &content.Spec})
 	m := portMarks{err: errors.New("no cls_bpf")}
-	if got := m.problems(f); len(got) != 1 || got[0].Code != portsOpen || got[0].Outage {
+	if got := m.problems(f); len(got) != 1 || got[0].Code != directorstatus.PortsOpen || got[0].Outage {
 		t.Errorf("got %+v, want one problem about open ports", got)
 	}
 }

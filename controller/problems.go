@@ -1,33 +1,13 @@
 package controller
 
-// Problem is a fault on the path of clients that health checks do not detect.
-type Problem struct {
-	Code    ProblemCode `json:"code"`
-	Service string      `json:"service"`          // name
-	Server  string      `json:"server,omitempty"` // name; "" if the problem affects the whole service
-	Text    string      `json:"text"`
-	Fix     string      `json:"fix,omitempty"`
-	Outage  bool        `json:"outage,omitempty"` // no client of the service is served
-}
-
-// ProblemCode is the kind of a [Problem].
-type ProblemCode string
-
-// Kinds of problems.
-const (
-	NoReplies     ProblemCode = "no-replies"     // of a real server with masquerading; the daemon adds it from handshakes
-	MixedFamilies ProblemCode = "mixed-families" // in combination with connection synchronisation
-	PortsUnmarked ProblemCode = "ports-unmarked"
-
-	portsOpen ProblemCode = "ports-open" // of the director, at the VIPs of sources
-)
+import "github.com/drover-lb/drover/api/directorstatus"
 
 // problems returns the faults that the specification reveals.
-func (t *table) problems() (out []Problem) {
+func (t *table) problems() (out []directorstatus.Problem) {
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
 		if why := s.MixedFamilies(); why != "" && t.opts.Sync != nil {
-			out = append(out, Problem{Code: MixedFamilies, Service: s.Name, Text: why})
+			out = append(out, directorstatus.Problem{Code: directorstatus.MixedFamilies, Service: s.Name, Text: why})
 		}
 	}
 	return out

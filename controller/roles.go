@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/kernel"
@@ -297,7 +298,7 @@ func (r *role) String() string {
 // standbyVIPsOff reports whether all VIPs that this director may not hold are known to be on no interface.
 func (g *vipGroups) standbyVIPsOff() bool {
 	for _, k := range g.keys {
-		if v := g.vips.known[k]; !g.active(g.vips.groups[k]) && (v == nil || !v.off() && v.state != VIPStatic) {
+		if v := g.vips.known[k]; !g.active(g.vips.groups[k]) && (v == nil || !v.off() && v.state != directorstatus.VIPStatic) {
 			return false
 		}
 	}
@@ -317,10 +318,10 @@ func (g *vipGroups) roleSummary() string {
 }
 
 // groupStatus returns the state of each group in the specification.
-func (g *vipGroups) groupStatus() []GroupStatus {
-	out := make([]GroupStatus, 0, len(g.groups))
+func (g *vipGroups) groupStatus() []directorstatus.GroupStatus {
+	out := make([]directorstatus.GroupStatus, 0, len(g.groups))
 	for _, name := range g.groups {
-		st := GroupStatus{Group: name, Role: "standby", Since: g.started}
+		st := directorstatus.GroupStatus{Group: name, Role: "standby", Since: g.started}
 		if !g.opts.clustered() {
 			st.Role, st.Why = "active", "standalone director"
 		}

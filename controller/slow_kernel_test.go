@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/ipvs"
@@ -57,7 +58,7 @@ func TestRetriesWithSlowKernel(t *testing.T) {
 					t.Errorf("ready after %s", took)
 				}
 				time.Sleep(w.interval)
-				if a := w.address("192.0.2.10/32"); a == nil || w.vipState("192.0.2.10") != VIPHeld {
+				if a := w.address("192.0.2.10/32"); a == nil || w.vipState("192.0.2.10") != directorstatus.VIPHeld {
 					t.Errorf("address %v, state %s", a, w.vipState("192.0.2.10"))
 				}
 				k.Journal()

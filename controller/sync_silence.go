@@ -40,5 +40,5 @@ func (c *Controller) followSyncSilence(ctx context.Context) {
 func (g *vipGroups) syncSender() (ipvs.Daemon, bool) {
 	g.acquire()
 	defer g.release()
-	return g.syncDaemon(), g.anyActive() || hasAnycast(g.file)
+	return g.syncDaemon(), g.anyActive() || g.file.HasAnycast()
 }

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/drover-lb/drover/api/sysctls"
 	"github.com/drover-lb/drover/internal/host/sysctl"
 )
 
@@ -12,7 +13,7 @@ import (
 //
 // An interface that forwards with accept_ra 1 ignores advertisements already, and is left alone. One with 2 is included, because this
 // director may have set that value, which must stay as long as forwarding does.
-func keepAdvertisements(conf fs.FS) (out []Setting) {
+func keepAdvertisements(conf fs.FS) (out []sysctls.Setting) {
 	entries, _ := fs.ReadDir(conf, ".") // without IPv6, the setting for forwarding reports the error
 	for _, e := range entries {
 		name := e.Name()
@@ -23,7 +24,7 @@ func keepAdvertisements(conf fs.FS) (out []Setting) {
 		if accept := value("accept_ra"); name == "all" || name == "lo" || accept != "2" && (accept != "1" || value("forwarding") != "0") {
 			continue
 		}
-		out = append(out, Setting{
+		out = append(out, sysctls.Setting{
 			Row: sysctl.Row{Key: sysctl.Interface("ipv6", "conf", name, "accept_ra"), Value: "2", Optional: true,
 				Reason: "with forwarding, this host would otherwise lose the routes and addresses from router advertisements"},
 			Source: "Documentation/networking/ip-sysctl.rst; rt6_purge_dflt_routers() in net/ipv6/route.c",

@@ -13,9 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/conntable"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -113,9 +114,9 @@ type table struct {
 	removals  atomic.Uint64 // see [conntable.Summary]
 	open      atomic.Uint64 // see countOpen
 
-	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
-	connections *ConnectionStatus // nil before the table was listed
-	counts      conntable.Summary // see summarizeCounts
+	shape       Shape                            // the zero value without anycast VIPs, or before the table was listed
+	connections *directorstatus.ConnectionStatus // nil before the table was listed
+	counts      conntable.Summary                // see summarizeCounts
 	reader      *conntable.Reader
 	readings    chan func() bool // see readConnections
 	drains      drains
@@ -137,7 +138,7 @@ type publishedTable struct {
 	counts      conntable.Summary // see summarizeCounts
 	addresses   map[ipvs.Key]netip.Addr
 	spec        *spec.Spec
-	paths       []PathStatus
+	paths       []directorstatus.PathStatus
 	served      func() map[netip.Addr]bool // servedAddresses, calculated once
 
 	rejected          map[ipvs.Key]error // see rejectedServices
@@ -708,8 +709,8 @@ func (t *table) count(o *plan.Op, result string) {
 }
 
 // count returns the number of connections in a table, not counting private services.
-func count(entries []ipvs.ServiceEntry, private uint32) *ConnectionStatus {
-	n := &ConnectionStatus{At: time.Now()}
+func count(entries []ipvs.ServiceEntry, private uint32) *directorstatus.ConnectionStatus {
+	n := &directorstatus.ConnectionStatus{At: time.Now()}
 	for i := range entries {
 		if plan.Private(entries[i].Key, private) {
 			continue

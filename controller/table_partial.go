@@ -30,7 +30,7 @@ func (t *table) mayReadPartially() bool {
 		return false
 	}
 	// The shape of anycast services and the private services are only known from a listing.
-	return !hasAnycast(t.file) && t.shape.Sum == "" && len(t.private.Services) == 0 && len(t.opts.Health.Private().Services) == 0
+	return !t.file.HasAnycast() && t.shape.Sum == "" && len(t.private.Services) == 0 && len(t.opts.Health.Private().Services) == 0
 }
 
 // isTick reports whether a pass only looks for changes of other programs.

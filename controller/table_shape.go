@@ -26,7 +26,7 @@ type Shape struct {
 
 // shapeOf returns the shape of a table, or the zero value if there are no anycast VIPs.
 func (t *table) shapeOf(entries []ipvs.ServiceEntry) Shape {
-	if !hasAnycast(t.file) {
+	if !t.file.HasAnycast() {
 		return Shape{}
 	}
 	all := make(map[ipvs.Key]bool)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/drover-lb/drover/api/directorstatus"
 )
 
 // addBriefStatus adds the state of the table that is available without a pass over it.
@@ -24,16 +26,16 @@ func (t *table) addStatus(st *Status) (healthy bool) {
 		st.names[st.spec.Services[i].Key.String()] = st.spec.Services[i].Name
 	}
 
-	st.Errors = make([]ErrorStatus, 0, len(t.failing))
+	st.Errors = make([]directorstatus.ErrorStatus, 0, len(t.failing))
 	for k, f := range t.failing {
-		e := ErrorStatus{Change: k.String(), Service: k.service.String(), Error: f.err.Error(), Since: f.since, Tries: f.tries}
+		e := directorstatus.ErrorStatus{Change: k.String(), Service: k.service.String(), Error: f.err.Error(), Since: f.since, Tries: f.tries}
 		e.Name = st.names[e.Service]
 		if k.server.Addr.IsValid() {
 			e.Server = k.server.String()
 		}
 		st.Errors = append(st.Errors, e)
 	}
-	slices.SortFunc(st.Errors, func(a, b ErrorStatus) int { return strings.Compare(a.Change, b.Change) })
+	slices.SortFunc(st.Errors, func(a, b directorstatus.ErrorStatus) int { return strings.Compare(a.Change, b.Change) })
 
 	st.Strangers = []string{}
 	for _, k := range t.have.Keys() {
@@ -42,11 +44,11 @@ func (t *table) addStatus(st *Status) (healthy bool) {
 		}
 	}
 
-	st.Writes = WriteStatus{Messages: t.kernel.Writes(), Changes: []ChangeCounts{}}
+	st.Writes = directorstatus.WriteStatus{Messages: t.kernel.Writes(), Changes: []directorstatus.ChangeCounts{}}
 	for k, n := range t.metrics.counted {
-		st.Writes.Changes = append(st.Writes.Changes, ChangeCounts{Kind: k[0], Result: k[1], Count: n})
+		st.Writes.Changes = append(st.Writes.Changes, directorstatus.ChangeCounts{Kind: k[0], Result: k[1], Count: n})
 	}
-	slices.SortFunc(st.Writes.Changes, func(a, b ChangeCounts) int {
+	slices.SortFunc(st.Writes.Changes, func(a, b directorstatus.ChangeCounts) int {
 		return strings.Compare(a.Kind+" "+a.Result, b.Kind+" "+b.Result)
 	})
 	return t.healthy() && len(t.pending.Ops) == 0

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/controller/kernel"
 )
 
@@ -47,13 +48,13 @@ func (s *vips) addBatch(ctx context.Context, batch []*vip) {
 	for i, v := range batch {
 		v.uncertain = errs[i] != nil
 		if v.uncertain {
-			s.setState(v, VIPFailed, errs[i])
+			s.setState(v, directorstatus.VIPFailed, errs[i])
 			continue
 		}
 		v.setLifetime(life)
 		v.held = true
 		v.epoch++
-		s.setState(v, VIPHeld, nil)
+		s.setState(v, directorstatus.VIPHeld, nil)
 	}
 }
 

@@ -172,7 +172,7 @@ func (g *vipGroups) updateFence() {
 // acceptAnycast accepts packets for the anycast VIPs without a deadline, but drops ARP requests and neighbour solicitations for them.
 // Routers have a route; a host that resolved the address on the network would always use the same director.
 func (g *vipGroups) acceptAnycast() {
-	if g.opts.Fence != nil && hasAnycast(g.file) {
+	if g.opts.Fence != nil && g.file.HasAnycast() {
 		g.recordFenceResult(AnycastGroup, g.opts.Fence.Relay(AnycastGroup, math.MaxInt64/2))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/handover"
@@ -423,7 +424,7 @@ func (g *vipGroups) releaseAll(ctx context.Context) error {
 	g.vips.releaseUnwanted(ctx, nil)
 	var errs []error
 	for _, k := range slices.SortedFunc(maps.Keys(g.vips.known), vipKey.Compare) {
-		if v := g.vips.known[k]; v.state == VIPLeaving {
+		if v := g.vips.known[k]; v.state == directorstatus.VIPLeaving {
 			errs = append(errs, v.err)
 		}
 	}
@@ -492,12 +493,12 @@ func (g *vipGroups) addStatus(st *Status) (healthy bool) {
 	g.acquire()
 	defer g.release()
 	st.Groups, st.Sync, st.FenceError = g.groupStatus(), g.syncStatus(), errorText(g.fenceError())
-	st.VIPs = make([]VIPStatus, 0, len(g.vips.known))
+	st.VIPs = make([]directorstatus.VIPStatus, 0, len(g.vips.known))
 	healthy = g.handover.Err() == nil && g.handover.Blocked() == nil && g.fenceError() == nil
 	for _, v := range g.vips.inOrder() {
 		k := v.key
-		st.VIPs = append(st.VIPs, VIPStatus{Address: k.Prefix, Interface: k.Interface, Group: g.vips.groups[k], State: v.state, Since: v.since, Carrier: v.carrier, Error: errorText(v.err), Unanswered: v.unanswered()})
-		standby := v.state == VIPStandby && !g.active(g.vips.groups[k]) || v.state == VIPHidden
+		st.VIPs = append(st.VIPs, directorstatus.VIPStatus{Address: k.Prefix, Interface: k.Interface, Group: g.vips.groups[k], State: v.state, Since: v.since, Carrier: v.carrier, Error: errorText(v.err), Unanswered: v.unanswered()})
+		standby := v.state == directorstatus.VIPStandby && !g.active(g.vips.groups[k]) || v.state == directorstatus.VIPHidden
 		healthy = healthy && (v.announced() || standby) && v.err == nil
 	}
 	return healthy

@@ -18,20 +18,10 @@ import (
 // awaitPrimary is how long a director looks often for the address of the host, after a VIP has become the first one of its subnet.
 const awaitPrimary = 10 * time.Second
 
-// balancedInSubnet returns the VIPs with services that can be secondary addresses.
+// balancedInSubnet returns the keys of [spec.File.BalancedInSubnet].
 func balancedInSubnet(f *spec.File) (out []vipKey) {
-	inSubnet := func(v spec.VIP) bool { return v.Prefix.Addr().Is4() && !v.Prefix.IsSingleIP() && !v.IsAnycast() }
-	if !slices.ContainsFunc(f.Spec.VIPs, inSubnet) {
-		return nil
-	}
-	floating := make(map[netip.Prefix]bool)
-	for v := range f.Spec.FloatingVIPs() {
-		floating[v.Prefix] = true
-	}
-	for i, k := range unsortedKeys(f) {
-		if inSubnet(f.Spec.VIPs[i]) && !floating[k.Prefix] {
-			out = append(out, k)
-		}
+	for _, v := range f.BalancedInSubnet() {
+		out = append(out, vipKey{Prefix: v.Prefix, Interface: f.ArrivalInterface(&v)})
 	}
 	return out
 }

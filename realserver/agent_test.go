@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/realserver/kernel"
 )
@@ -697,12 +698,12 @@ func TestManyVIPs(t *testing.T) {
 		h := newHost(t)
 		var b strings.Builder
 		b.WriteString("vips:\n")
-		for i := range MaxVIPs {
+		for i := range agentconf.MaxVIPs {
 			fmt.Fprintf(&b, "- 10.1.%d.%d\n", i>>8, i&0xff)
 		}
 		r := h.start(t, b.String())
 		r.ready(true)
-		if n := len(h.addrs); n != MaxVIPs {
+		if n := len(h.addrs); n != agentconf.MaxVIPs {
 			t.Errorf("%d VIPs are bound", n)
 		}
 		h.addrs = nil // searching the list of the fake host is slow

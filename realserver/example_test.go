@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/arpproof"
@@ -17,7 +18,7 @@ import (
 func Example() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	config, err := realserver.Parse("example", []byte("vips: [192.0.2.10]"))
+	config, err := agentconf.Parse("example", []byte("vips: [192.0.2.10]"))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -280,9 +281,9 @@ type running struct {
 	stop func() error
 }
 
-func config(t *testing.T, text string) *Config {
+func config(t *testing.T, text string) *agentconf.Config {
 	t.Helper()
-	c, err := Parse("f.yaml", []byte(text))
+	c, err := agentconf.Parse("f.yaml", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -298,7 +299,7 @@ func (h *host) start(t *testing.T, text string) *running {
 }
 
 // agent creates an agent on h without starting it.
-func (h *host) agent(t *testing.T, cfg *Config) *running {
+func (h *host) agent(t *testing.T, cfg *agentconf.Config) *running {
 	t.Helper()
 	k, err := sysctl.New(sysctl.Options{State: filepath.Join(h.dir, "run/sysctl.json"), Holder: "realserver", Root: filepath.Join(h.dir, "sys")})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/flowset"
 	"github.com/drover-lb/drover/realserver/listening"
 )
@@ -14,7 +15,7 @@ const switchGrace = time.Minute
 
 // formerTunnel is a tunnel that a reload has removed from the file, and that connections may still use.
 type formerTunnel struct {
-	Tunnel
+	agentconf.Tunnel
 	until time.Time // directors may start new connections through it before then
 	// open has the VIP's connections from that time that have not ended; nil before.
 	open flowset.Set
@@ -22,7 +23,7 @@ type formerTunnel struct {
 
 // formerTunnels keeps the tunnels of an earlier file. For the members of pools, the directors do that.
 type formerTunnels struct {
-	last []Tunnel // of the file
+	last []agentconf.Tunnel // of the file
 	kept []formerTunnel
 }
 
@@ -30,9 +31,9 @@ type formerTunnels struct {
 type connectionLister = func(vips []netip.Addr, f func(listening.Connection)) error
 
 // addTo returns t, the tunnels of c, with the former ones that are still needed.
-func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections connectionLister, now time.Time) *Tunnels {
+func (f *formerTunnels) addTo(t *agentconf.Tunnels, c *agentconf.Config, connections connectionLister, now time.Time) *agentconf.Tunnels {
 	for _, x := range f.last {
-		if !slices.ContainsFunc(t.List, x.sameAs) {
+		if !slices.ContainsFunc(t.List, func(y agentconf.Tunnel) bool { return sameTunnel(x, y) }) {
 			k := formerTunnel{Tunnel: x, until: now}
 			if len(t.List) > 0 {
 				k.until = now.Add(switchGrace)
@@ -42,14 +43,16 @@ func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections connectionListe
 	}
 	f.last = t.List
 	f.kept = slices.DeleteFunc(f.kept, func(k formerTunnel) bool {
-		replaces := func(x Tunnel) bool { return x.sameAs(k.Tunnel) || x.Type == "gre" && k.Type == "gre" } // a host has one kind of GRE
+		replaces := func(x agentconf.Tunnel) bool {
+			return sameTunnel(x, k.Tunnel) || (x.Type == "gre" && k.Type == "gre") // a host has one kind of GRE
+		}
 		return !slices.Contains(c.VIPs, k.VIP) || slices.ContainsFunc(t.List, replaces)
 	})
 	if len(f.kept) == 0 {
 		return t
 	}
 	f.expire(c.VIPs, connections, now)
-	out := &Tunnels{List: slices.Clone(t.List), MTU: t.MTU}
+	out := &agentconf.Tunnels{List: slices.Clone(t.List), MTU: t.MTU}
 	for _, k := range f.kept {
 		if len(t.List) > 0 { // a director that was removed loses its access at once
 			k.Directors = t.List[0].Directors
@@ -83,11 +86,8 @@ func (f *formerTunnels) expire(vips []netip.Addr, connections connectionLister, 
 	f.kept = slices.DeleteFunc(f.kept, func(k formerTunnel) bool { return k.open != nil && len(k.open) == 0 })
 }
 
-// sameAs reports whether both carry the same VIP with the same encapsulation.
-func (t Tunnel) sameAs(o Tunnel) bool { return t.Encapsulation == o.Encapsulation && t.VIP == o.VIP }
-
 // tunnelsInUse returns the tunnels of the configuration, and the former ones that connections may use; nil if they are not known yet.
-func (a *Agent) tunnelsInUse() *Tunnels {
+func (a *Agent) tunnelsInUse() *agentconf.Tunnels {
 	if a.cfg.Tunnels == nil || a.cfg.Learn || a.opts.EachConnection == nil && a.opts.Connections == nil {
 		return a.cfg.Tunnels
 	}
@@ -103,4 +103,9 @@ func (o *Options) eachConnection(vips []netip.Addr, f func(listening.Connection)
 		f(c)
 	}
 	return err
+}
+
+// sameTunnel reports whether both carry the same VIP with the same encapsulation.
+func sameTunnel(a, b agentconf.Tunnel) bool {
+	return a.Encapsulation == b.Encapsulation && a.VIP == b.VIP
 }

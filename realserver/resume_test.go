@@ -5,11 +5,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/drover-lb/drover/api/agentconf"
 )
 
 // member is the configuration of a member of a pool, which does not know its VIPs yet.
-func member(vips ...netip.Addr) *Config {
-	return &Config{Device: Loopback, CheckInterval: 5 * time.Second, OnStop: Release, Learn: true, VIPs: vips}
+func member(vips ...netip.Addr) *agentconf.Config {
+	return &agentconf.Config{Device: agentconf.Loopback, CheckInterval: 5 * time.Second, OnStop: agentconf.Release, Learn: true, VIPs: vips}
 }
 
 // A restarted member still has its VIPs, and reports them before the directors have sent the configuration. Unwanted VIPs are removed once

@@ -10,9 +10,8 @@ import (
 
 	"github.com/drover-lb/drover/api/doctor/kernelfeatures"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/api/sysctls"
 	"github.com/drover-lb/drover/internal/host/sysctl"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // stoppedDaemons finds configured daemons that are not running.
@@ -55,9 +54,9 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 	if f.Director != nil {
 		file := *f.Director
 		file.Director.Sysctls = true
-		list := controller.Settings(&file)
+		list := sysctls.OfDirector(&file)
 		if c := file.Cluster; c != nil {
-			list = append(list, controller.ClusterSettings(&file, c.Sync.Enabled)...)
+			list = append(list, sysctls.OfCluster(&file, c.Sync.Enabled)...)
 		}
 		for _, s := range list {
 			switch {
@@ -74,9 +73,9 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 	out = append(out, f.neighbourSettings()...)
 	for _, v := range f.realServerVIPs() {
 		if v.prefix.Addr().Is4() {
-			out = append(out, realserver.Settings...)
+			out = append(out, sysctls.OfRealServer...)
 			if slices.ContainsFunc(f.Links, unnumbered) { // with 1, the host would not answer for its own address
-				out[len(out)-len(realserver.Settings)].Value = "3"
+				out[len(out)-len(sysctls.OfRealServer)].Value = "3"
 			}
 			break
 		}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // use is the purpose of an interface.
@@ -37,8 +37,8 @@ func (f *Facts) interfaceUses() (out []use) {
 	}
 	by = RealServer
 	if f.RealServer != nil {
-		if f.RealServer.Device == realserver.Loopback {
-			add(realserver.Loopback, "this host does not accept packets to virtual IPs from directors")
+		if f.RealServer.Device == agentconf.Loopback {
+			add(agentconf.Loopback, "this host does not accept packets to virtual IPs from directors")
 		}
 		for _, v := range f.realServerVIPs() {
 			add(v.link, fmt.Sprintf("packets to %s from directors do not arrive", v.prefix.Addr()))

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/program"
-	"github.com/drover-lb/drover/realserver/load"
 )
 
 // Missing is a program or file that is named in the configuration but cannot be used.
@@ -73,7 +73,7 @@ func readMissing(f *Facts) func(context.Context) (func(*Facts), error) {
 // agentPrograms calls add for each program of the agent.
 func (f *Facts) agentPrograms(add func(use, path string)) {
 	r := f.RealServer
-	if r != nil && r.Load != nil && r.Load.Source == load.Script {
+	if r != nil && r.Load != nil && r.Load.Source == agentconf.LoadScript {
 		add("directors do not receive the load of this host", r.Load.Command[0])
 	}
 	if r != nil && r.Tickets != nil && len(r.Tickets.Reload) > 0 {

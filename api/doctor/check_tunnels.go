@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // outerProtocol returns the protocol of encapsulated packets, as in a [packet].
@@ -42,7 +42,7 @@ func droppedTunnels(f *Facts) (out []Finding) {
 				add(fmt.Sprintf("the firewall drops %s packets from the director %s", t.Type, director), f.acceptTunnel(c, &p))
 			}
 		}
-		inner := packet{link: realserver.TunnelDevicePrefix, protocol: "tcp", to: t.VIP, state: "new", tunnelled: true}
+		inner := packet{link: agentconf.TunnelDevicePrefix, protocol: "tcp", to: t.VIP, state: "new", tunnelled: true}
 		c := droppingChain(f.Firewall, inner)
 		if inner.protocol = "udp"; c != nil && droppingChain(f.Firewall, inner) != nil {
 			add(fmt.Sprintf("the chain %s drops packets to %s when they leave the tunnel", c.Name, t.VIP), f.acceptDecapsulated(c, t.VIP))
@@ -86,9 +86,9 @@ func (f *Facts) acceptDecapsulated(c *Chain, vip netip.Addr) string {
 		return "sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf && firewall-cmd --reload"
 	case c.Tool == "nft":
 		return fmt.Sprintf(`nft insert rule %s %s %s iifname '"%s*"' accept`,
-			c.Family, quote(c.Table), quote(c.Name), realserver.TunnelDevicePrefix)
+			c.Family, quote(c.Table), quote(c.Name), agentconf.TunnelDevicePrefix)
 	}
-	return fmt.Sprintf("%s -t %s -I %s -i %s+ -d %s -j ACCEPT", c.Tool, c.Table, c.Name, realserver.TunnelDevicePrefix, vip)
+	return fmt.Sprintf("%s -t %s -I %s -i %s+ -d %s -j ACCEPT", c.Tool, c.Table, c.Name, agentconf.TunnelDevicePrefix, vip)
 }
 
 // narrowTunnels finds paths between directors and real servers that are narrower than the tunnels assume, unless the agent has

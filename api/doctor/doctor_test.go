@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/doctor/kernelfeatures"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
-	"github.com/drover-lb/drover/realserver"
 )
 
 const cluster = `
@@ -79,7 +79,7 @@ services: [{name: web, address: 198.18.0.10, port: 80, checks: [tcp], real_serve
 func goodServer() *Facts {
 	f := &Facts{
 		Daemons:    []Daemon{{Role: RealServer, File: "/etc/drover/realserver.yaml", PID: 7}},
-		RealServer: must(realserver.Parse("realserver.yaml", []byte(strings.Replace(cluster, "NAME", "web1", 1)+"vips: [10.0.0.100]\n"))),
+		RealServer: must(agentconf.Parse("realserver.yaml", []byte(strings.Replace(cluster, "NAME", "web1", 1)+"vips: [10.0.0.100]\n"))),
 		Links: []Link{
 			{Name: "lo", Index: 1, MTU: 65536, Up: true, Carrier: true, ARP: true, Addrs: prefixes("127.0.0.1/8,10.0.0.100/32")},
 			{Name: "eth0", Index: 2, MTU: 1500, Ethernet: true, Up: true, Carrier: true, ARP: true, Default: true, Addrs: prefixes("10.0.0.11/24")},

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api/agentconf"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/ipvs"
-	"github.com/drover-lb/drover/realserver"
 )
 
 const (
@@ -58,7 +58,7 @@ func goodMarked() *Facts {
 
 func goodTunnel() *Facts {
 	f := goodServer()
-	f.RealServer = must(realserver.Parse("realserver.yaml", []byte("{vips: [10.0.0.100], tunnel: {directors: 10.0.0.5}}")))
+	f.RealServer = must(agentconf.Parse("realserver.yaml", []byte("{vips: [10.0.0.100], tunnel: {directors: 10.0.0.5}}")))
 	f.Tunnels = f.RealServer.Tunnels.List
 	f.TunnelPaths = []TunnelPath{{Role: RealServer, To: f.Tunnels[0].Directors[0], Ping: &Ping{Answered: true, Sent: 1500, Largest: 1500}}}
 	return f
@@ -67,7 +67,7 @@ func goodTunnel() *Facts {
 // stalled adds a client that gets no reply.
 func stalled(client string) func(*Facts) {
 	return func(f *Facts) {
-		f.Problems = []controller.Problem{{Code: controller.NoReplies, Service: "web", Server: "198.51.100.11"}}
+		f.Problems = []directorstatus.Problem{{Code: directorstatus.NoReplies, Service: "web", Server: "198.51.100.11"}}
 		f.Table.Unanswered = []ipvs.Connection{{
 			Client: netip.MustParseAddrPort(client + ":1234"), Destination: netip.MustParseAddrPort("198.51.100.11:80")}}
 	}

@@ -13,10 +13,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // DefaultDir is the directory of the daemons' configuration.
@@ -69,7 +69,7 @@ func (f *Facts) readDaemon(r Role, d Daemon, o *Options) (err error) {
 	case Director:
 		f.Director, err = spec.Load(d.File)
 	case RealServer:
-		f.RealServer, err = realserver.Load(d.File)
+		f.RealServer, err = agentconf.Load(d.File)
 	case Distributor:
 		f.Distributor, err = distconf.Load(d.File)
 	}

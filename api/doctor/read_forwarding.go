@@ -12,11 +12,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // askFunc is the type of [Options.Ask].
@@ -142,7 +143,7 @@ func readProblems(f *Facts, ask askFunc) func(context.Context) (func(*Facts), er
 		if len(f.serversWith(ipvs.Masq)) == 0 {
 			return nil, nil
 		}
-		var status struct{ Problems []controller.Problem }
+		var status struct{ Problems []directorstatus.Problem }
 		err := f.askDirector(ctx, ask, "/v1/status", &status)
 		return func(f *Facts) { f.Problems = status.Problems }, err
 	}
@@ -189,8 +190,8 @@ func (f *Facts) readFittedMTUs(ctx context.Context, ask askFunc, paths []TunnelP
 	}
 	type agent struct {
 		Address netip.Addr
-		Second  netip.Addr           `json:"second_address"`
-		Fitted  realserver.FittedMTU `json:"fitted_mtu"`
+		Second  netip.Addr      `json:"second_address"`
+		Fitted  admin.FittedMTU `json:"fitted_mtu"`
 	}
 	var own agent
 	if narrow(RealServer) {
@@ -205,7 +206,7 @@ func (f *Facts) readFittedMTUs(ctx context.Context, ask askFunc, paths []TunnelP
 	if narrow(Director) {
 		_ = f.askDirector(ctx, ask, "/v1/cluster?tables=false", &view)
 	}
-	servers := make(map[netip.Addr]realserver.FittedMTU)
+	servers := make(map[netip.Addr]admin.FittedMTU)
 	for _, m := range view.Members {
 		if m.State == "alive" {
 			servers[m.Agent.Address], servers[m.Agent.Second] = m.Agent.Fitted, m.Agent.Fitted
@@ -224,12 +225,12 @@ func (f *Facts) readFittedMTUs(ctx context.Context, ask askFunc, paths []TunnelP
 }
 
 // acceptedTunnels returns the tunnels of the agent: those in its file, or those that it has learned from the directors.
-func (f *Facts) acceptedTunnels(ctx context.Context, ask askFunc) (t realserver.Tunnels, err error) {
+func (f *Facts) acceptedTunnels(ctx context.Context, ask askFunc) (t agentconf.Tunnels, err error) {
 	switch {
 	case f.RealServer == nil:
 	case f.RealServer.Tunnels != nil:
 		t = *f.RealServer.Tunnels
-	case ask != nil && slices.ContainsFunc(f.Links, func(l Link) bool { return strings.HasPrefix(l.Name, realserver.TunnelDevicePrefix) }):
+	case ask != nil && slices.ContainsFunc(f.Links, func(l Link) bool { return strings.HasPrefix(l.Name, agentconf.TunnelDevicePrefix) }):
 		if err = ask(ctx, agentSocket, "/v1/tunnels", &t); err != nil {
 			err = fmt.Errorf("the agent does not respond on %s", agentSocket)
 		}
@@ -243,7 +244,9 @@ func (f *Facts) tunnelledServers(ctx context.Context, ask askFunc) ([]netip.Addr
 	if !slices.ContainsFunc(f.services(), func(s *spec.Service) bool { return s.Tunnel.On }) {
 		return out, nil
 	}
-	var status struct{ Want []controller.ServiceStatus }
+	var status struct {
+		Want []directorstatus.ServiceStatus
+	}
 	err := f.askDirector(ctx, ask, "/v1/status", &status)
 	for _, s := range status.Want {
 		for _, d := range s.Servers {

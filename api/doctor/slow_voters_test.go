@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/realserver"
 )
 
 func TestSlowVotersWithDefaultLease(t *testing.T) {
@@ -29,7 +29,7 @@ func TestSlowVotersWithDefaultLease(t *testing.T) {
 			"director: {interface: eth0}\nvips: [10.0.0.100]\nservices: [" + row.service + "]\n"
 		f := &Facts{Director: must(spec.Parse("director.yaml", []byte(text))), Nodes: []Node{{RTT: row.rtt}}}
 		if row.witness {
-			f.Director, f.RealServer = nil, &realserver.Config{Cluster: f.Director.Cluster}
+			f.Director, f.RealServer = nil, &agentconf.Config{Cluster: f.Director.Cluster}
 		}
 		if got := slowVoters(f); (len(got) == 0) != (row.want == "") || !strings.Contains(fmt.Sprint(got), row.want) {
 			t.Errorf("%s: got %v, want %q", row.name, got, row.want)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/api/directorstatus"
 )
 
 func TestSourceNAT(t *testing.T) {
@@ -39,7 +39,7 @@ func TestSourceNAT(t *testing.T) {
 		f := goodNAT()
 		f.Firewall, f.Settings[ipvsConntrack] = tc.chains, tc.conntrack
 		server := f.Director.Spec.Services[0].RealServers[0]
-		f.Problems = []controller.Problem{{Code: controller.NoReplies, Service: "web", Server: server.Name}}
+		f.Problems = []directorstatus.Problem{{Code: directorstatus.NoReplies, Service: "web", Server: server.Name}}
 		var got []string
 		for _, k := range kinds {
 			if len(k.look(f)) > 0 {

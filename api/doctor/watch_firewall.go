@@ -12,9 +12,9 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/sockdiag"
-	"github.com/drover-lb/drover/realserver"
 )
 
 const (
@@ -38,7 +38,7 @@ type firewallWatch struct {
 type firewallInputs struct {
 	generation uint32
 	director   *spec.File
-	tunnels    []realserver.Tunnel
+	tunnels    []agentconf.Tunnel
 	links      []Link
 	conntrack  string
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
-	"github.com/drover-lb/drover/controller/drain"
 )
 
 // Report is the progress of a drain, and where it applies. Start with [NewReport].

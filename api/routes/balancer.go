@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
-	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
@@ -20,7 +20,7 @@ import (
 type Balancer interface {
 	Verdict(context.Context) (*admin.Verdict, error)
 	Services(context.Context) (*api.Services, error)
-	Checks(context.Context) ([]health.Report, error)
+	Checks(context.Context) ([]healthcheck.Report, error)
 	// Drain starts or ends a drain. The request is valid, and the role of the context's user permits its options; Drain enforces the user's
 	// scope. An unknown server results in the code [admin.UnknownServer].
 	Drain(context.Context, admin.Drain) (*admin.Changed, error)

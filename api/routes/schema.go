@@ -113,16 +113,30 @@ func constrain(field object, tag reflect.StructTag) error {
 	return nil
 }
 
+// schemaPrefixes has what precedes the name of a type in the name of its schema, for packages where that is not their own name. Generated
+// clients name their types after the schemas, so these names must not change.
+var schemaPrefixes = map[string]string{
+	"admin":          "",
+	"agentconf":      "Realserver",
+	"api":            "",
+	"directorstatus": "Controller",
+	"gossip":         "",
+	"healthcheck":    "Health",
+	"problem":        "",
+}
+
 // component returns a reference to the schema of a named type, which build returns.
 func (s *schemas) component(t reflect.Type, suffix string, build func() object) object {
 	if t.Name() == "" {
 		return build()
 	}
 	name := strings.TrimSuffix(t.Name(), suffix) + suffix
-	// Package api has aliases for the types of these packages.
-	if pkg := path.Base(t.PkgPath()); !slices.Contains([]string{"api", "admin", "gossip", "problem"}, pkg) {
-		name = strings.ToUpper(pkg[:1]) + pkg[1:] + name
+	pkg := path.Base(t.PkgPath())
+	prefix, listed := schemaPrefixes[pkg]
+	if !listed {
+		prefix = strings.ToUpper(pkg[:1]) + pkg[1:]
 	}
+	name = prefix + name
 	switch other, known := s.types[name]; {
 	case !known:
 		s.types[name] = t

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/api/directorstatus"
 )
 
 func TestLostMajority(t *testing.T) {
 	s := healthySite()
 	g := &s.Cluster.Groups[0]
-	g.Active, g.Since, g.VacantSince, s.Local.VIPs[0].State = "", time.Unix(100, 0), time.Unix(133, 0), controller.VIPStandby
+	g.Active, g.Since, g.VacantSince, s.Local.VIPs[0].State = "", time.Unix(100, 0), time.Unix(133, 0), directorstatus.VIPStandby
 	g.Votes = []api.Vote{{Voter: "d2", Code: api.VoteSilent}, {Voter: "w", Code: api.VoteSilent}}
 	v := Of(s)
 	if since := v.Problems[0].Since; !since.Equal(g.VacantSince) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
@@ -220,7 +221,7 @@ func (s *Site) checkDirector(r *report) {
 }
 
 // checkLocal evaluates the file and the kernel of a director. table is the kind of problem if the IPVS table cannot be reconciled.
-func checkLocal(r *report, node string, l *Local, table *problem.Kind) {
+func checkLocal(r *report, node string, l *directorstatus.Status, table *problem.Kind) {
 	for _, x := range []struct {
 		kind        *problem.Kind
 		text, cause string

@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -212,7 +212,7 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 }
 
 // failuresOf is like [Site.failedServers], on the distributor itself.
-func failuresOf(p *balance.Status) map[string]string {
+func failuresOf(p *admin.BalanceStatus) map[string]string {
 	out := make(map[string]string)
 	maps.Copy(out, p.Unresolved)
 	for i := range p.Servers {
@@ -254,7 +254,7 @@ func checkDistributor(r *report, d *api.Distributor) {
 }
 
 // PoolState summarises a pool. It omits the real servers that only have another role.
-func PoolState(p *balance.Status) gossip.PoolState {
+func PoolState(p *admin.BalanceStatus) gossip.PoolState {
 	out := gossip.PoolState{Name: p.Name, Servers: len(p.Servers) + len(p.Unresolved), Down: len(p.Unresolved), MinServers: p.MinServers}
 	for i := range p.Servers {
 		if p.Servers[i].OtherRole {

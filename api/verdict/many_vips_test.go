@@ -5,18 +5,18 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestAnycastVIPsAreListedWithLinearWork(t *testing.T) {
 	const n = 500
 	m := api.Member{Name: "d1"}
-	m.Routing = &api.Routing{Routers: []api.Router{{State: speaker.Established}}}
-	s := Site{Cluster: &api.Cluster{Members: []api.Member{m}}, Local: new(Local)}
+	m.Routing = &api.Routing{Routers: []api.Router{{State: admin.Established}}}
+	s := Site{Cluster: &api.Cluster{Members: []api.Member{m}}, Local: new(directorstatus.Status)}
 	for a := netip.MustParseAddr("10.1.0.1"); len(s.Local.VIPs) < n; a = a.Next() {
 		m.Routing.VIPs, s.Cluster.BGPVIPs = append(m.Routing.VIPs, a), append(s.Cluster.BGPVIPs, a.String())
-		s.Local.VIPs = append(s.Local.VIPs, controller.VIPStatus{Address: netip.PrefixFrom(a, 32), Carrier: true})
+		s.Local.VIPs = append(s.Local.VIPs, directorstatus.VIPStatus{Address: netip.PrefixFrom(a, 32), Carrier: true})
 	}
 	var vips []VIP
 	if allocs := testing.AllocsPerRun(1, func() { vips = s.VIPs() }); allocs > 20*n || !vips[n-1].Served() || vips[n-1].Director != "d1" {

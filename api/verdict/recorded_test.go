@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/golden"
 )
@@ -20,7 +21,7 @@ func TestRecordedSites(t *testing.T) {
 	} {
 		var parts struct {
 			Cluster  *api.Cluster
-			Status   *Local
+			Status   *directorstatus.Status
 			Services *api.Services
 		}
 		if err := json.Unmarshal([]byte(filetest.Read(t, filepath.Join(dir, name+".json"))), &parts); err != nil {

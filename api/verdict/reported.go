@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -15,7 +16,7 @@ import (
 const DirectorTopic = "director"
 
 // OfDirector returns the problems that only a director itself can see: in its file, its kernel and its role hooks.
-func OfDirector(node string, l *Local, hooks []api.Hook) []problem.Problem {
+func OfDirector(node string, l *directorstatus.Status, hooks []api.Hook) []problem.Problem {
 	var r report
 	checkLocal(&r, node, l, problem.TableUnreachable)
 	checkHooks(&r, node, hooks)
@@ -30,8 +31,8 @@ func OfDirector(node string, l *Local, hooks []api.Hook) []problem.Problem {
 				Text: "clients of service " + p.Service + " cannot be served", Cause: p.Text, Fix: p.Fix})
 		}
 	}
-	if l.SyncError != "" { // on the director itself, its kernel is not in the desired state
-		r.add(problem.Host, problem.Details{Text: "connections cannot be synchronised", Cause: l.SyncError})
+	if l.Sync != nil && l.Sync.Error != "" { // on the director itself, its kernel is not in the desired state
+		r.add(problem.Host, problem.Details{Text: "connections cannot be synchronised", Cause: l.Sync.Error})
 	}
 	if l.StateError != "" {
 		r.add(problem.Remark, problem.Details{Text: "the state of the director cannot be saved", Cause: l.StateError})

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -48,18 +48,18 @@ func TestReportedProblems(t *testing.T) {
 }
 
 func TestProblemsOfAnotherDirector(t *testing.T) {
-	unmarked := []controller.Problem{{Code: controller.PortsUnmarked, Service: "web", Outage: true}}
+	unmarked := []directorstatus.Problem{{Code: directorstatus.PortsUnmarked, Service: "web", Outage: true}}
 	for _, c := range []struct {
 		name, active string
-		local        Local
+		local        directorstatus.Status
 		hooks        []api.Hook
 		want         string
 	}{
-		{"none", "d2", Local{}, nil, "healthy"},
-		{"a rejected file", "d1", Local{File: controller.FileStatus{Rejected: "line 3"}}, nil, "degraded configuration_rejected"},
-		{"a failed hook", "d2", Local{}, []api.Hook{{Error: "exit status 1"}}, "degraded hook_failed"},
-		{"a filter of the active director", "d2", Local{Problems: unmarked}, nil, "critical clients_dropped"},
-		{"a filter of the standby", "d1", Local{Problems: unmarked}, nil, "degraded clients_dropped"},
+		{"none", "d2", directorstatus.Status{}, nil, "healthy"},
+		{"a rejected file", "d1", directorstatus.Status{File: directorstatus.FileStatus{Rejected: "line 3"}}, nil, "degraded configuration_rejected"},
+		{"a failed hook", "d2", directorstatus.Status{}, []api.Hook{{Error: "exit status 1"}}, "degraded hook_failed"},
+		{"a filter of the active director", "d2", directorstatus.Status{Problems: unmarked}, nil, "critical clients_dropped"},
+		{"a filter of the standby", "d1", directorstatus.Status{Problems: unmarked}, nil, "degraded clients_dropped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := healthySite()
@@ -74,7 +74,7 @@ func TestProblemsOfAnotherDirector(t *testing.T) {
 
 func TestCommonProblemIsListedOnce(t *testing.T) {
 	s := healthySite()
-	s.Local.Problems = []controller.Problem{{Code: controller.MixedFamilies, Service: "web", Text: "mixed"}}
+	s.Local.Problems = []directorstatus.Problem{{Code: directorstatus.MixedFamilies, Service: "web", Text: "mixed"}}
 	for _, node := range []string{"d1", "d2"} {
 		reportFrom(s, node, DirectorTopic, OfDirector(node, s.Local, nil)...)
 	}
@@ -94,12 +94,12 @@ func TestDetectedProblemCountsAfterItsGrace(t *testing.T) {
 }
 
 func TestUnusedPoolIsANotice(t *testing.T) {
-	dead := []balance.ServerStatus{{Name: "a", State: "down"}}
-	d := api.Distributor{Pools: []balance.Status{{Name: "blue", Servers: dead}}, UnusedPools: []string{"blue"}}
+	dead := []admin.BalanceServerStatus{{Name: "a", State: "down"}}
+	d := api.Distributor{Pools: []admin.BalanceStatus{{Name: "blue", Servers: dead}}, UnusedPools: []string{"blue"}}
 	if v := OfDistributor(&d); v.State != api.Healthy || len(v.Problems) == 0 {
 		t.Errorf("got %+v, want only notices", v)
 	}
-	d.Pools = append(d.Pools, balance.Status{Name: "green", Servers: append(dead, balance.ServerStatus{Name: "b", State: "up"})})
+	d.Pools = append(d.Pools, admin.BalanceStatus{Name: "green", Servers: append(dead, admin.BalanceServerStatus{Name: "b", State: "up"})})
 	if got := codes(OfDistributor(&d)); got != "degraded pool_impaired" {
 		t.Errorf("with the same server in a used pool: got %q", got)
 	}

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+
 	"github.com/drover-lb/drover/api"
 )
 

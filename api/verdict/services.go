@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/health/risefall"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -120,7 +120,7 @@ func (t *Tally) addFailures(svc *api.Service, serves bool) (down bool) {
 		if why := d.Undetected(); why != nil && why.Source == api.SourceClients {
 			continue
 		}
-		if d.State == api.In && d.Health != health.Down.String() && serves { // it gets its share of the clients
+		if d.State == api.In && d.Health != risefall.Down.String() && serves { // it gets its share of the clients
 			t.report.add(problem.ServerUnreachable, failureOf(svc, d))
 		} else {
 			t.report.addOnce(problem.ServerDown, failureOf(svc, d))
@@ -199,7 +199,7 @@ func undrainOf(s *api.Service) string {
 	for i := range s.Servers {
 		d := &s.Servers[i]
 		j := slices.IndexFunc(d.Reasons, func(r api.Reason) bool { return r.Source == "specification" })
-		if d.Drain != nil && d.Health != health.Down.String() && j >= 0 && len(commands) < maxNamed {
+		if d.Drain != nil && d.Health != risefall.Down.String() && j >= 0 && len(commands) < maxNamed {
 			commands = append(commands, d.Reasons[j].Change)
 		}
 	}

@@ -12,46 +12,15 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-// Local is the part of a [controller.Status] that the verdict needs. Other parts cannot be decoded.
-type Local struct {
-	Version     string                     `json:"version"`
-	Ready       bool                       `json:"ready"`
-	Healthy     bool                       `json:"healthy"`
-	Summary     string                     `json:"summary"`
-	File        controller.FileStatus      `json:"file"`
-	VIPs        []controller.VIPStatus     `json:"vips"`
-	Reconcile   controller.ReconcileStatus `json:"reconcile"`
-	Errors      []controller.ErrorStatus   `json:"errors"`
-	Problems    []controller.Problem       `json:"problems"`
-	Strangers   []string                   `json:"strangers"`
-	FenceError  string                     `json:"fence_error"`
-	SysctlError string                     `json:"sysctl_error"`
-	StateError  string                     `json:"state_error"`
-	SyncError   string                     `json:"-"`
-}
-
-// LocalOf converts the status of a controller.
-func LocalOf(s *controller.Status) *Local {
-	l := &Local{
-		Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs,
-		Reconcile: s.Reconcile, Errors: s.Errors, Problems: s.Problems, Strangers: s.Strangers,
-		FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError,
-	}
-	if s.Sync != nil {
-		l.SyncError = s.Sync.Error
-	}
-	return l
-}
-
 // Site is everything that a director knows about its site.
 type Site struct {
 	Cluster  *api.Cluster
-	Local    *Local
+	Local    *directorstatus.Status
 	Services *api.Services
 	Now      time.Time
 	// Tally replaces Services unless it is nil.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -24,8 +24,8 @@ func healthySite() *Site {
 				{Name: "d2", Role: "director", State: alive, Voter: true},
 				{Name: "w", Role: "witness", State: alive, Voter: true},
 			}},
-		Local: &Local{Ready: true, Healthy: true,
-			VIPs: []controller.VIPStatus{{Address: netip.MustParsePrefix("192.0.2.10/32"), Interface: "eth0", State: controller.VIPHeld,
+		Local: &directorstatus.Status{Ready: true, Healthy: true,
+			VIPs: []directorstatus.VIPStatus{{Address: netip.MustParsePrefix("192.0.2.10/32"), Interface: "eth0", State: directorstatus.VIPHeld,
 				Carrier: true}}},
 		Services: &api.Services{Services: []api.Service{{Name: "web", State: api.In,
 			Servers: []api.Server{server("a"), server("b"), server("c")}}}},
@@ -99,7 +99,7 @@ var siteCases = []struct {
 	{"starting", func(s *Site) { s.Local.Ready = false }, "unknown"},
 	{"not caught up", func(s *Site) { s.Cluster.SpecUnknown = "not yet" }, "unknown"},
 
-	{"no active director", func(s *Site) { s.Cluster.Groups[0].Active, s.Local.VIPs[0].State = "", controller.VIPStandby },
+	{"no active director", func(s *Site) { s.Cluster.Groups[0].Active, s.Local.VIPs[0].State = "", directorstatus.VIPStandby },
 		"critical vip_not_served"},
 	{"the holder has failed", func(s *Site) { s.Cluster.Groups[0].Active, s.Cluster.Members[1].State = "d2", "failed" },
 		"critical vip_not_served standby_unavailable quorum_at_risk"},
@@ -107,10 +107,10 @@ var siteCases = []struct {
 		s.Cluster.Groups[0].Active, s.Cluster.Members[1].Unserved = "d2", []string{"192.0.2.10"}
 	}, "critical vip_not_served"},
 	{"elected, but the address is not added yet", func(s *Site) {
-		s.Cluster.Groups[0].Moving, s.Local.VIPs[0].State = true, controller.VIPStandby
+		s.Cluster.Groups[0].Moving, s.Local.VIPs[0].State = true, directorstatus.VIPStandby
 	}, "degraded handover"},
 	{"elected, but the kernel rejects the address", func(s *Site) {
-		s.Cluster.Groups[0].Moving, s.Local.VIPs[0].State = true, controller.VIPFailed
+		s.Cluster.Groups[0].Moving, s.Local.VIPs[0].State = true, directorstatus.VIPFailed
 	}, "critical vip_not_served"},
 	{"between two directors", func(s *Site) { vacate(s, time.Second) }, "degraded handover no_active"},
 	{"no successor in time", func(s *Site) { vacate(s, api.MoveTime) }, "critical vip_not_served"},
@@ -197,7 +197,7 @@ func TestReadiness(t *testing.T) {
 		"not eligible":      {func(s *Site) { s.Cluster.Groups[0].Active, s.Cluster.Groups[0].Eligible = "d2", false }, false},
 		"fit for one group": {func(s *Site) { s.Cluster.Groups = append(s.Cluster.Groups, api.Group{Active: "d2"}) }, true},
 		"without quorum":    {func(s *Site) { s.Cluster.Groups[0].Active = "" }, false},
-		"no interface":      {func(s *Site) { s.Local.VIPs[0].State = controller.VIPNoInterface }, false},
+		"no interface":      {func(s *Site) { s.Local.VIPs[0].State = directorstatus.VIPNoInterface }, false},
 	} {
 		s := healthySite()
 		tc.change(s)
@@ -216,11 +216,11 @@ func TestOfDistributor(t *testing.T) {
 		"down failed": "critical pool_down pool_impaired",
 		"off":         "critical pool_down",
 	} {
-		var pool balance.Status
+		var pool admin.BalanceStatus
 		for state := range strings.FieldsSeq(states) {
-			pool.Servers = append(pool.Servers, balance.ServerStatus{State: state})
+			pool.Servers = append(pool.Servers, admin.BalanceServerStatus{State: state})
 		}
-		if got := codes(OfDistributor(&api.Distributor{Pools: []balance.Status{pool}})); got != want {
+		if got := codes(OfDistributor(&api.Distributor{Pools: []admin.BalanceStatus{pool}})); got != want {
 			t.Errorf("%s: got %q, want %q", states, got, want)
 		}
 	}
@@ -240,12 +240,12 @@ func TestGroupsWithDifferentVoters(t *testing.T) {
 // vacate leaves the group without an active director since some time ago.
 func vacate(s *Site, age time.Duration) {
 	s.Now = time.Unix(1e9, 0)
-	s.Cluster.Groups[0].Active, s.Cluster.Groups[0].VacantSince, s.Local.VIPs[0].State = "", s.Now.Add(-age), controller.VIPStandby
+	s.Cluster.Groups[0].Active, s.Cluster.Groups[0].VacantSince, s.Local.VIPs[0].State = "", s.Now.Add(-age), directorstatus.VIPStandby
 }
 
 func TestServerInManyPoolsIsOneProblem(t *testing.T) {
-	servers := []balance.ServerStatus{{Name: "a", State: "up"}, {Name: "b", State: "down", Reason: "refused"}}
-	v := OfDistributor(&api.Distributor{Pools: []balance.Status{{Name: "x", Servers: servers}, {Name: "y", Servers: servers}}})
+	servers := []admin.BalanceServerStatus{{Name: "a", State: "up"}, {Name: "b", State: "down", Reason: "refused"}}
+	v := OfDistributor(&api.Distributor{Pools: []admin.BalanceStatus{{Name: "x", Servers: servers}, {Name: "y", Servers: servers}}})
 	if len(v.Problems) != 1 || v.Summary != "1 real server out" ||
 		Sentence(&v.Problems[0]) != "real server b of x is down (also in 1 other pool): refused" {
 		t.Errorf("got %+v", v)

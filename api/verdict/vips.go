@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec/timelimit"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -34,13 +34,13 @@ type VIP struct {
 
 // Served reports whether a director has the VIP, and routers have a route to it.
 func (v *VIP) Served() bool {
-	state := controller.VIPState(v.State)
-	return state == controller.VIPHeld || state == controller.VIPStatic || state == controller.VIPHidden
+	state := directorstatus.VIPState(v.State)
+	return state == directorstatus.VIPHeld || state == directorstatus.VIPStatic || state == directorstatus.VIPHidden
 }
 
 // VIPs lists the VIPs of the groups, each with its active director, and then the anycast VIPs.
 func (s *Site) VIPs() (out []VIP) {
-	local := make(map[string]*controller.VIPStatus, len(s.Local.VIPs))
+	local := make(map[string]*directorstatus.VIPStatus, len(s.Local.VIPs))
 	for i := range s.Local.VIPs {
 		local[s.Local.VIPs[i].Address.Addr().String()] = &s.Local.VIPs[i]
 	}
@@ -54,7 +54,7 @@ func (s *Site) VIPs() (out []VIP) {
 	advertised := s.advertisements()
 	for i := range s.Local.VIPs {
 		x := &s.Local.VIPs[i]
-		if a := x.Address.Addr().String(); local[a] != nil && x.State != controller.VIPLeaving {
+		if a := x.Address.Addr().String(); local[a] != nil && x.State != directorstatus.VIPLeaving {
 			out = append(out, anycastVIP(a, x, advertised[a]))
 		}
 	}
@@ -64,12 +64,12 @@ func (s *Site) VIPs() (out []VIP) {
 }
 
 // leasedVIP returns a VIP of a group. here is its state on the reporting director, nil if that has none.
-func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatus) VIP {
-	v := VIP{Address: address, Director: g.Active, State: string(controller.VIPHeld)}
+func (s *Site) leasedVIP(g *api.Group, address string, here *directorstatus.VIPStatus) VIP {
+	v := VIP{Address: address, Director: g.Active, State: string(directorstatus.VIPHeld)}
 	switch holder := s.member(g.Active); {
 	case s.Cluster.Withheld[address] != "":
 		v.State, v.Remark = notServed, s.Cluster.Withheld[address]
-	case g.Active == "" && here != nil && here.State == controller.VIPHeld: // a standalone director that is joining a cluster
+	case g.Active == "" && here != nil && here.State == directorstatus.VIPHeld: // a standalone director that is joining a cluster
 		v.Director = s.Cluster.Node
 		v.setLocal(here)
 	case g.Active == "":
@@ -88,7 +88,7 @@ func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatu
 // vacantSince returns since when a group has had no active director. Earlier versions only report when their own role began.
 func vacantSince(g *api.Group) time.Time { return cmp.Or(g.VacantSince, g.Since) }
 
-func (v *VIP) setLocal(x *controller.VIPStatus) {
+func (v *VIP) setLocal(x *directorstatus.VIPStatus) {
 	if x == nil {
 		return
 	}
@@ -131,7 +131,7 @@ func (s *Site) advertisements() map[string]advertisement {
 }
 
 // anycastVIP returns a VIP that is in no group. It is served while any director advertises it.
-func anycastVIP(address string, here *controller.VIPStatus, a advertisement) VIP {
+func anycastVIP(address string, here *directorstatus.VIPStatus, a advertisement) VIP {
 	v := VIP{Address: address, Director: strings.Join(a.directors, ", ")}
 	v.setLocal(here)
 	switch {
@@ -139,12 +139,12 @@ func anycastVIP(address string, here *controller.VIPStatus, a advertisement) VIP
 	case !a.routed && v.Served():
 		v.State, v.Remark = notServed, "it is not advertised to any router"
 	case a.routed && !v.Served():
-		v.State = string(controller.VIPHeld) // by the others
+		v.State = string(directorstatus.VIPHeld) // by the others
 	}
 	return v
 }
 
-func established(r api.Router) bool { return r.State == speaker.Established }
+func established(r api.Router) bool { return r.State == admin.Established }
 
 // moving reports whether a VIP that is not served is between two directors in a handover. The election and the kernel do not change at the
 // same instant, and neither do the views of the directors.
@@ -155,7 +155,7 @@ func (s *Site) moving(v *VIP) bool {
 	}
 	g := &s.Cluster.Groups[i]
 	if g.Active != "" {
-		return g.Moving && (v.State == string(controller.VIPStandby) || v.State == string(controller.VIPLeaving))
+		return g.Moving && (v.State == string(directorstatus.VIPStandby) || v.State == string(directorstatus.VIPLeaving))
 	}
 	directors, eligible := 0, false
 	for j := range s.Cluster.Members {

@@ -11,9 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -44,7 +44,7 @@ func checksAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 }
 
 // printChecks prints the table of real servers that are checked.
-func printChecks(w io.Writer, list []health.Report, now time.Time) {
+func printChecks(w io.Writer, list []healthcheck.Report, now time.Time) {
 	fmt.Fprintf(w, "SERVICE\tREAL SERVER\tSTATE\tSINCE\tREASON\n")
 	for _, s := range list {
 		if s.Panics {

@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/services"
 	"github.com/drover-lb/drover/cli/status"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/notify"
@@ -431,7 +432,7 @@ func TestPrintStatus(t *testing.T) {
 			}},
 		// Distributors, and real servers that are out for reasons that aCluster does not cover.
 		"status-distributors.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: api.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},
-			Checks: []health.Report{{Name: "web", Sorry: true}},
+			Checks: []healthcheck.Report{{Name: "web", Sorry: true}},
 			Members: []api.Member{
 				{Name: "x1", Role: "realserver", State: "alive", Since: now, Distributor: &api.Distributing{Version: "1.1", Pools: 2, Routes: 3}},
 				{Name: "x2", Role: "realserver", State: "failed", Since: now, Distributor: &api.Distributing{Error: "no such pool"}},
@@ -440,7 +441,7 @@ func TestPrintStatus(t *testing.T) {
 			}},
 	} {
 		var b bytes.Buffer
-		v := &status.Director{Cluster: st, Local: &status.Local{Ready: true, Healthy: true}, Services: new(api.Services), Now: now}
+		v := &status.Director{Cluster: st, Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: new(api.Services), Now: now}
 		v.Result = *verdictOf(v)
 		if err := v.Print(&b); err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/status"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -51,7 +52,7 @@ func fakeDirector(t *testing.T, responses map[string]string) string {
 	t.Helper()
 	all := map[string]any{"/v1/daemon": `{"kind": "director"}`, "/v1/verdict": verdictOf(&status.Director{
 		Cluster:  decode[api.Cluster](t, responses["/v1/cluster"]),
-		Local:    decode[status.Local](t, responses["/v1/status"]),
+		Local:    decode[directorstatus.Status](t, responses["/v1/status"]),
 		Services: decode[api.Services](t, responses["/v1/services"]),
 		Now:      time.Now(),
 	})}

@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/cli/connect"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/ipvs"

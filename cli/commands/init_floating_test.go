@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/realserver"
 )
 
 func TestInitFloatingAddress(t *testing.T) {
@@ -60,7 +60,7 @@ func TestInitPriorityModeWithServers(t *testing.T) {
 		t.Fatal(errs)
 	}
 	text, _ := os.ReadFile("drover-cluster/10.0.0.5/realserver.yaml")
-	if f, err := realserver.Parse("realserver.yaml", text); err != nil || len(f.Cluster.Join) != 2 {
+	if f, err := agentconf.Parse("realserver.yaml", text); err != nil || len(f.Cluster.Join) != 2 {
 		t.Errorf("%v\n%s", err, text)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
@@ -46,7 +46,7 @@ func TestRouteInACluster(t *testing.T) {
 		json.NewEncoder(w).Encode(api.Distribution{Version: "1.2", Content: sharedFile})
 	})
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(api.Distributor{Pools: []balance.Status{{Name: "app", Servers: []balance.ServerStatus{
+		json.NewEncoder(w).Encode(api.Distributor{Pools: []admin.BalanceStatus{{Name: "app", Servers: []admin.BalanceServerStatus{
 			{Name: "web1", Address: "10.0.0.11:8080", State: "up", Weight: 1}, {Name: "web2", Address: "10.0.0.12:8080", State: "off"}}}}})
 	})
 	nettest.ServeHTTP(t, socket, mux)

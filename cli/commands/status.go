@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/status"
@@ -105,7 +106,7 @@ func reportOfHost(host *status.Host) *statusReport {
 
 func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statusReport, err error) {
 	withFields := !forPeople(c)
-	v := &status.Director{Cluster: new(api.Cluster), Local: new(status.Local), Services: new(api.Services), Now: time.Now()}
+	v := &status.Director{Cluster: new(api.Cluster), Local: new(directorstatus.Status), Services: new(api.Services), Now: time.Now()}
 	r = &statusReport{director: v, fields: make(map[string]json.RawMessage)}
 	for _, part := range []struct {
 		name string

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cli/status"
 )
 
@@ -49,7 +50,7 @@ func TestHealthyStatusIsShort(t *testing.T) {
 		web.Servers = append(web.Servers, api.Server{Name: "web", State: api.In})
 	}
 	for _, wide := range []bool{false, true} {
-		v := status.Director{Cluster: c, Local: &status.Local{Ready: true, Healthy: true}, Services: &api.Services{Services: []api.Service{web}},
+		v := status.Director{Cluster: c, Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: &api.Services{Services: []api.Service{web}},
 			Now: time.Now(), Wide: wide}
 		v.Result = *verdictOf(&v)
 		var b strings.Builder

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cli/status"
 	"github.com/drover-lb/drover/internal/testutil/golden"
 )
@@ -67,7 +68,7 @@ func TestPrintStandaloneStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := status.Director{Cluster: new(api.Cluster), Local: new(status.Local), Services: new(api.Services), Now: now.Add(30 * time.Second)}
+	v := status.Director{Cluster: new(api.Cluster), Local: new(directorstatus.Status), Services: new(api.Services), Now: now.Add(30 * time.Second)}
 	for path, out := range map[string]any{"/v1/cluster": v.Cluster, "/v1/status": v.Local, "/v1/services": v.Services} {
 		if err := d.Do(t.Context(), "GET", path, nil, out); err != nil {
 			t.Fatal(err)
@@ -105,7 +106,7 @@ func TestHeadline(t *testing.T) {
 			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: too few real servers"},
 	} {
 		v := status.Director{Cluster: &api.Cluster{Node: "d1", Groups: []api.Group{{Name: "default", Active: "d2", VIPs: []string{"192.0.2.10"}}}},
-			Local: &status.Local{Ready: true, Healthy: true, Summary: "active for a; standby for b; 0 of 1 VIPs held, 9 services, 9 real servers" + tc.more}, Services: &api.Services{Services: tc.services}}
+			Local: &directorstatus.Status{Ready: true, Healthy: true, Summary: "active for a; standby for b; 0 of 1 VIPs held, 9 services, 9 real servers" + tc.more}, Services: &api.Services{Services: tc.services}}
 		v.Result = *verdictOf(&v)
 		if got := v.Headline(); got != tc.want {
 			t.Errorf("got  %s\nwant %s", got, tc.want)

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/speclimits"
 	"github.com/drover-lb/drover/distributor/passwords"
@@ -24,7 +25,6 @@ import (
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/conf/kubeconf"
 	"github.com/drover-lb/drover/internal/textfile"
-	"github.com/drover-lb/drover/realserver"
 )
 
 func validateCommand() *cli.Command {
@@ -152,7 +152,7 @@ func errorCount(err error) int {
 func parseAs(kind, name string, content []byte) (validFile, error) {
 	switch kind {
 	case agentFile:
-		f, err := realserver.Parse(name, content)
+		f, err := agentconf.Parse(name, content)
 		if err != nil {
 			return validFile{}, err
 		}

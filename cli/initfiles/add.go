@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/textfile"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // DistributorPool is the pool of the agents on the hosts of distributors.
@@ -194,7 +194,7 @@ func withPool(text string, pools []string) (string, bool) {
 	text = string(textfile.DecodeAny([]byte(text)))
 	for _, form := range poolForms {
 		edited := form.pattern.ReplaceAllString(text, strings.Replace(form.replacement, "NAME", pools[len(pools)-1], 1))
-		if c, err := realserver.Parse(agentFile, []byte(edited)); err == nil && slices.Equal(c.AllPools(), pools) {
+		if c, err := agentconf.Parse(agentFile, []byte(edited)); err == nil && slices.Equal(c.AllPools(), pools) {
 			return edited, true
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/textfile"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // Names of files in the directory of a host.
@@ -104,7 +104,7 @@ func (n *existingNode) parse(path string) error {
 		}
 		n.options = f.Cluster
 	case agentFile:
-		f, err := realserver.Parse(path, content)
+		f, err := agentconf.Parse(path, content)
 		if err != nil {
 			return err
 		}

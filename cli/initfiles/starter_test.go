@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/realserver"
 )
 
 func cluster(t *testing.T, vips, directors, servers string) *Cluster {
@@ -56,7 +56,7 @@ func TestFilesAreValid(t *testing.T) {
 						names = append(names, v.Name)
 					}
 				case "realserver.yaml":
-					f, err := realserver.Parse(name, []byte(text))
+					f, err := agentconf.Parse(name, []byte(text))
 					if err != nil {
 						t.Errorf("%v\n%s", err, text)
 						continue

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cli/output"
-	"github.com/drover-lb/drover/controller/health"
 )
 
 // Print prints a line for each service and real server.
@@ -94,14 +94,14 @@ func reasons(list []api.Reason) string {
 }
 
 // lastCheck describes the latest result of a real server's health checks, such as "HTTP 200 in 2ms"; "-" if there is none.
-func lastCheck(x *health.LastCheck) string {
+func lastCheck(x *healthcheck.LastCheck) string {
 	if x == nil {
 		return "-"
 	}
 	text := strings.TrimSpace(strings.ToUpper(x.Type) + " " + x.Reply)
 	if x.Error != "" {
 		text += " fails"
-	} else if x.Reply != health.NoReply {
+	} else if x.Reply != healthcheck.NoReply {
 		text += " in " + time.Duration(x.Took*float64(time.Second)).Round(100*time.Microsecond).String()
 	}
 	if x.Failures > 0 {

@@ -12,19 +12,17 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/services"
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
-// Local is the part of a director's own status that is shown.
-type Local = verdict.Local
-
 // Director is the data for drover status.
 type Director struct {
 	Cluster  *api.Cluster
-	Local    *Local
+	Local    *directorstatus.Status
 	Services *api.Services
 	Result   api.Verdict // of the director
 	Paint    output.Paint

@@ -6,14 +6,14 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // drover status --check prints the counts of the verdict.
 func TestHeadlineAndVerdictCountReplicasAlike(t *testing.T) {
 	const want = "1 pool, 1 of 3 real servers in"
-	replica := balance.ServerStatus{State: "down", OtherRole: true}
-	d := &api.Distributor{Pools: []balance.Status{{Name: "db", Servers: []balance.ServerStatus{{State: "up"}, replica, replica}}}}
+	replica := admin.BalanceServerStatus{State: "down", OtherRole: true}
+	d := &api.Distributor{Pools: []admin.BalanceStatus{{Name: "db", Servers: []admin.BalanceServerStatus{{State: "up"}, replica, replica}}}}
 	v := verdict.OfDistributor(d)
 	if v.State != api.Healthy || v.Counts != want {
 		t.Errorf("got %s with %q, want healthy with %q", v.State, v.Counts, want)

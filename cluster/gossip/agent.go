@@ -3,6 +3,8 @@ package gossip
 import (
 	"net/netip"
 	"time"
+
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Agent is the state that a real server announces in a replicated record.
@@ -29,13 +31,7 @@ type Agent struct {
 	// Remnant of 0.10: it takes an agent without Pool for no member, so Pools cannot replace that field.
 	Pools []string `json:"pools,omitempty"`
 	// FittedMTU is the MTU to which the agent has fitted the MSS of tunnelled connections.
-	FittedMTU FittedMTU `json:"fitted_mtu,omitzero"`
-}
-
-// FittedMTU has an MTU for each family of the directors' addresses; 0: none.
-type FittedMTU struct {
-	IPv4 int `json:"ipv4,omitempty"`
-	IPv6 int `json:"ipv6,omitempty"`
+	FittedMTU admin.FittedMTU `json:"fitted_mtu,omitzero"`
 }
 
 // Addresses returns the addresses of the host: one, or one of each family.

@@ -29,6 +29,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -36,7 +37,6 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/server/configcheck"

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/controller/director/internal/changes"
 	"github.com/drover-lb/drover/internal/admin"
 )
@@ -30,7 +30,7 @@ func (d *Drains) Change(ctx context.Context, c admin.Change, order json.RawMessa
 func (d *Drains) ByNode() bool { return d.changes.SupportsDrainedMembers() }
 
 // drainAges returns how long the drains that this director counts have lasted, in seconds, by the Unix times at which they were requested.
-func drainAges(list []controller.DrainStatus) map[int64]float64 {
+func drainAges(list []directorstatus.DrainStatus) map[int64]float64 {
 	out := make(map[int64]float64)
 	for i := range list {
 		if d := &list[i]; d.Counted && !d.Asked.IsZero() {

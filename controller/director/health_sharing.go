@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -134,7 +135,7 @@ func hashServers(s *spec.Spec) (sum uint64) {
 	return sum
 }
 
-const healthRecord gossip.Record[health.Shared] = gossip.HealthKey
+const healthRecord gossip.Record[healthcheck.Shared] = gossip.HealthKey
 
 // readRecords returns the results of the active directors among others. It only decodes those that differ from known.
 func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Director,
@@ -154,7 +155,7 @@ func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Direc
 			out[r.Node] = sharedRecord{version: r.Version}
 			continue
 		}
-		out[r.Node] = sharedRecord{r.Version, x.View(inForce, time.Now())}
+		out[r.Node] = sharedRecord{r.Version, health.ViewOf(&x, inForce, time.Now())}
 	}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
@@ -17,9 +18,9 @@ import (
 // bad fails every probe after its timeout.
 type bad struct{}
 
-func (bad) Probe(ctx context.Context, _ health.Target, _ uint32) (int, error) {
+func (bad) Probe(ctx context.Context, _ healthcheck.Target, _ uint32) (int, error) {
 	<-ctx.Done()
-	return health.AsConfigured, ctx.Err()
+	return healthcheck.AsConfigured, ctx.Err()
 }
 
 func downInRecord(name string) map[string]string {

@@ -11,21 +11,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/health"
 )
 
 var (
-	errDenied = &health.ReplyError{Err: &health.DeclinedError{Err: errors.New("status 403")}}
-	errSilent = &health.TimeoutError{}
+	errDenied = &healthcheck.ReplyError{Err: &healthcheck.DeclinedError{Err: errors.New("status 403")}}
+	errSilent = &healthcheck.TimeoutError{}
 )
 
 // checkedSite has three directors, of which d1 is active, and one service whose probes fail by a rule.
 type checkedSite struct {
 	*simPool
 	ruling sync.Mutex // guards rule
-	rule   func(director string, t *health.Target) error
+	rule   func(director string, t *healthcheck.Target) error
 }
 
 type siteProber struct {
@@ -33,7 +33,7 @@ type siteProber struct {
 	director string
 }
 
-func (p siteProber) Probe(ctx context.Context, t health.Target, _ uint32) (int, error) {
+func (p siteProber) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	time.Sleep(3 * time.Millisecond)
 	p.site.ruling.Lock()
 	err := p.site.rule(p.director, &t)
@@ -41,7 +41,7 @@ func (p siteProber) Probe(ctx context.Context, t health.Target, _ uint32) (int, 
 	if errors.Is(err, errSilent) {
 		<-ctx.Done()
 	}
-	return health.AsConfigured, err
+	return healthcheck.AsConfigured, err
 }
 
 const checkedText = "vips: [192.0.2.100]\nservices:\n" +
@@ -52,7 +52,7 @@ func simulateChecks(t *testing.T, f func(*checkedSite), replacements ...string) 
 	simulate(t, func(w *world) {
 		s := &checkedSite{simPool: &simPool{world: w}}
 		s.deny(nil)
-		w.prober = func(director string) health.Prober { return siteProber{s, director} }
+		w.prober = func(director string) healthcheck.Prober { return siteProber{s, director} }
 		w.found(threeDirectors, "", spec.DefaultGroup)
 		s.replaceSpec(strings.NewReplacer(replacements...).Replace(checkedText))
 		w.must(w.promote("d1", ""))
@@ -61,14 +61,14 @@ func simulateChecks(t *testing.T, f func(*checkedSite), replacements ...string) 
 	})
 }
 
-func (s *checkedSite) setRule(rule func(string, *health.Target) error) {
+func (s *checkedSite) setRule(rule func(string, *healthcheck.Target) error) {
 	s.ruling.Lock()
 	defer s.ruling.Unlock()
 	s.rule = rule
 }
 
 func (s *checkedSite) deny(err error, directors ...string) {
-	s.setRule(func(director string, _ *health.Target) error {
+	s.setRule(func(director string, _ *healthcheck.Target) error {
 		return failIf(slices.Contains(directors, director), err)
 	})
 }
@@ -146,7 +146,7 @@ func TestBlindHolderKeepsAFloatingAddress(t *testing.T) {
 		s.deny(errDenied, "d1")
 		s.expectHolders(20*time.Second, "d1", 2)
 		s.expectBlind("d1")
-		s.setRule(func(director string, t *health.Target) error {
+		s.setRule(func(director string, t *healthcheck.Target) error {
 			return failIf(director == "d1" || cmp.Or(t.Place.Via.Addr, t.Place.To.Addr()).String() == "10.0.0.11", errDenied)
 		})
 		s.until(5*time.Second, "the failed server is out", func() bool { return len(s.withClients()) == 1 })
@@ -158,14 +158,14 @@ func TestBlindHolderKeepsAFloatingAddress(t *testing.T) {
 func TestFaultsOfServersMoveNothing(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	simulateChecks(t, func(s *checkedSite) {
-		for _, fails := range []func(*health.Target) bool{
-			func(*health.Target) bool { return true },
-			func(*health.Target) bool { return time.Now().UnixMilli()%2900 < 1700 },
-			func(*health.Target) bool { return random.IntN(2) == 0 },
-			func(t *health.Target) bool { return t.Place.Via.Addr.IsValid() },  // they lack the VIP
-			func(t *health.Target) bool { return !t.Place.Via.Addr.IsValid() }, // they only listen on the VIP
+		for _, fails := range []func(*healthcheck.Target) bool{
+			func(*healthcheck.Target) bool { return true },
+			func(*healthcheck.Target) bool { return time.Now().UnixMilli()%2900 < 1700 },
+			func(*healthcheck.Target) bool { return random.IntN(2) == 0 },
+			func(t *healthcheck.Target) bool { return t.Place.Via.Addr.IsValid() },  // they lack the VIP
+			func(t *healthcheck.Target) bool { return !t.Place.Via.Addr.IsValid() }, // they only listen on the VIP
 		} {
-			s.setRule(func(_ string, t *health.Target) error { return failIf(fails(t), errDenied) })
+			s.setRule(func(_ string, t *healthcheck.Target) error { return failIf(fails(t), errDenied) })
 			s.expectHolders(20*time.Second, "d1", 0)
 			s.expectBlind()
 		}
@@ -178,7 +178,7 @@ func TestRolesAndTrialsMoveNothing(t *testing.T) {
 		s.expectHolders(15*time.Second, "d1", 0)
 	}, "type: http", "type: http, selects_role: true")
 	simulateChecks(t, func(s *checkedSite) {
-		s.setRule(func(director string, t *health.Target) error {
+		s.setRule(func(director string, t *healthcheck.Target) error {
 			return failIf(director == "d1" && t.Check.Port == 81, errDenied)
 		})
 		s.replaceSpec(strings.Replace(checkedText, "type: http", "type: http, port: 81", 1))

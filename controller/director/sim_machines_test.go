@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cluster"
@@ -37,18 +38,18 @@ const poolSite = "vips: [192.0.2.100]\nservices:\n  - {name: web, address: 192.0
 
 func newSimPool(w *world, keys string) *simPool {
 	p := &simPool{world: w, live: make(map[string]*machine), drained: make(map[string]bool)}
-	w.prober = func(string) health.Prober { return p }
+	w.prober = func(string) healthcheck.Prober { return p }
 	w.found([]string{"d1", "d2", "w1"}, "lease: 3s, "+keys, spec.DefaultGroup)
 	p.replaceSpec(poolSite)
 	return p
 }
 
-// Probe implements [health.Prober].
-func (p *simPool) Probe(_ context.Context, t health.Target, _ uint32) (int, error) {
+// Probe implements [healthcheck.Prober].
+func (p *simPool) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	if _, ok := p.serving.Load(cmp.Or(t.Place.Via.Addr, t.Place.To.Addr())); !ok {
-		return health.AsConfigured, &health.TimeoutError{}
+		return healthcheck.AsConfigured, &healthcheck.TimeoutError{}
 	}
-	return health.AsConfigured, nil
+	return healthcheck.AsConfigured, nil
 }
 
 // startMachine starts an agent on a host such as m1, which determines its address.

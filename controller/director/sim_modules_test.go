@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/health"
 )
 
 // simulateModules runs f on three directors. d1 is active, and prepare runs before they start.
@@ -17,7 +17,7 @@ func simulateModules(t *testing.T, prepare, f func(*world)) {
 	simulate(t, func(w *world) {
 		s := &checkedSite{simPool: &simPool{world: w}}
 		s.deny(nil)
-		w.prober = func(director string) health.Prober { return siteProber{s, director} }
+		w.prober = func(director string) healthcheck.Prober { return siteProber{s, director} }
 		prepare(w)
 		w.found(threeDirectors, "", spec.DefaultGroup)
 		w.must(w.promote("d1", ""))

@@ -10,12 +10,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 )
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/ipvs"
@@ -48,7 +49,7 @@ func tellLoads(e *Engine, loads ...float64) {
 // and drained servers remain drained.
 func TestWeightsFollowLoads(t *testing.T) {
 	var log []string
-	var shared Shared
+	var shared healthcheck.Shared
 	s := adaptiveSite(t, "")
 	run(t, Options{Event: func(e Event) { log = append(log, e.String()) }}, func(e *Engine, _ *world) {
 		e.SetLead(true)
@@ -119,7 +120,7 @@ func TestWeightsFollowLoads(t *testing.T) {
 	run(t, Options{}, func(e *Engine, _ *world) {
 		e.SetSpec(s)
 		time.Sleep(100 * time.Millisecond)
-		e.SetShared(shared.View(s, time.Now()))
+		e.SetShared(ViewOf(&shared, s, time.Now()))
 		for range 20 { // a standby receives loads, but does not change weights
 			tellLoads(e, 0.1, 0.9, 0.9)
 			time.Sleep(time.Second)

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -141,7 +142,7 @@ func (t *target) wasCutShort(r *result, now time.Time) bool {
 	return shortened && isStalled(r.err) && now.Sub(r.began) < t.Check.Timeout
 }
 
-// hostGone returns the reason for [CauseHostGone]. failure describes the failed check, and may be empty.
+// hostGone returns the reason for [healthcheck.CauseHostGone]. failure describes the failed check, and may be empty.
 func hostGone(failure string) string {
 	if failure == "" {
 		return "its agent sends no heartbeats"
@@ -157,9 +158,9 @@ func (e *Engine) withAgent(listener string, addr netip.Addr, x finding, now time
 		if x.State != Down {
 			x.Since = now
 		}
-		x.State, x.cause, x.Reason = Down, CauseNotListening, "its agent reports that "+why
-	case a.Silent && x.State == Down && x.cause != CauseHostGone && x.cause != CauseListenerGone: // x may be from the active director
-		x.cause, x.Reason = CauseHostGone, hostGone(x.Reason)
+		x.State, x.cause, x.Reason = Down, healthcheck.CauseNotListening, "its agent reports that "+why
+	case a.Silent && x.State == Down && x.cause != healthcheck.CauseHostGone && x.cause != healthcheck.CauseListenerGone: // x may be from the active director
+		x.cause, x.Reason = healthcheck.CauseHostGone, hostGone(x.Reason)
 	}
 	return x
 }

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// targetKey is a [Target] whose check is shared with all equal ones: a check is several times as large as the state of a probe.
+// targetKey is a [healthcheck.Target] whose check is shared with all equal ones: a check is several times as large as the state of a probe.
 type targetKey struct {
 	Check *spec.Check // from [Engine.intern]
 	Place spec.Place
@@ -128,7 +129,7 @@ func (e *Engine) intern(c *spec.Check) *spec.Check {
 func (e *Engine) target(key targetKey, due time.Time) *target {
 	t := e.targets.find(key)
 	if t == nil {
-		t = &target{targetKey: key, due: due, queued: true, weight: AsConfigured, delaysReset: true}
+		t = &target{targetKey: key, due: due, queued: true, weight: healthcheck.AsConfigured, delaysReset: true}
 		e.targets.add(t)
 	}
 	return t

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/exhausted"
 )
@@ -19,18 +20,10 @@ type BlockedCheck struct {
 	Since   time.Time
 }
 
-// SetupError means that this host lacks the program, the user or a file of a check. The probe fails, and is also a [BlockedCheck], so
-// that a standby reports it before it takes over.
-type SetupError struct{ Err error }
-
-func (e *SetupError) Error() string { return e.Err.Error() }
-
-func (e *SetupError) Unwrap() error { return e.Err }
-
 // cannotRun records whether a probe failed because of this host, and reports whether its result must be ignored.
 func (e *Engine) cannotRun(t *target, err error, now time.Time) bool {
 	_, forbidden := errors.AsType[*spec.ForbiddenError](err)
-	_, missing := errors.AsType[*SetupError](err)
+	_, missing := errors.AsType[*healthcheck.SetupError](err)
 	ignored := forbidden || err != nil && exhausted.Is(err)
 	if !ignored && !missing {
 		t.blocked.Store(nil)

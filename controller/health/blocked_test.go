@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -16,9 +17,9 @@ func TestMissingProgramIsReportedAndStillFails(t *testing.T) {
 		err               error
 		reported, ignored bool
 	}{
-		{&SetupError{syscall.ENOENT}, true, false},
+		{&healthcheck.SetupError{syscall.ENOENT}, true, false},
 		{nil, false, false},
-		{&SetupError{syscall.EMFILE}, true, true},
+		{&healthcheck.SetupError{syscall.EMFILE}, true, true},
 		{syscall.ECONNREFUSED, false, false},
 	} {
 		ignored := e.cannotRun(x, tc.err, time.Now())

@@ -4,58 +4,34 @@ import (
 	"cmp"
 	"errors"
 	"syscall"
-	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
-// Cause identifies for programs why a probe failed or a real server is down. Later versions may add causes.
-type Cause string
-
-// Causes of failures.
-const (
-	CauseRefused      Cause = "refused"        // the port is closed
-	CauseBadReply     Cause = "bad_reply"      // the server replied, but not as expected
-	CauseTimeout      Cause = "timeout"        // no reply at the server's own address
-	CauseTimeoutAtVIP Cause = "timeout_at_vip" // no reply at the VIP, which the server may lack
-	CauseError        Cause = "error"          // any other failure of a probe, such as a missing route
-	CauseNotListening Cause = "not_listening"  // the agent reports that no process listens on the port
-	CauseListenerGone Cause = "listener_gone"  // the same, for a service without checks
-	CauseHostGone     Cause = "host_gone"      // probes fail, and the heartbeats of the agent have stopped
-	CauseHeldDown     Cause = "held_down"      // probes succeed again, but flap_hold has not passed
-	CauseDirectorHung Cause = "director_hung"  // probes succeed again, but the table of a hung director on its host still forwards
-	CauseEjected      Cause = "ejected"        // probes succeed, but its clients have failed
-	CauseOtherRole    Cause = "other_role"     // only checks that select a role fail, and the server replies to them
-)
-
-// TimeoutError is returned by a [Prober] if the real server did not reply in time.
-type TimeoutError struct{ After time.Duration }
-
-func (e *TimeoutError) Error() string { return "no answer within " + e.After.String() }
-
 // causeOf returns the cause for the error of a probe at a place; "" for nil.
-func causeOf(err error, at *spec.Place) Cause {
+func causeOf(err error, at *spec.Place) healthcheck.Cause {
 	if err == nil {
 		return ""
 	}
-	_, timeout := errors.AsType[*TimeoutError](err)
+	_, timeout := errors.AsType[*healthcheck.TimeoutError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return CauseRefused
-	case isReply(err):
-		return CauseBadReply
+		return healthcheck.CauseRefused
+	case healthcheck.IsReply(err):
+		return healthcheck.CauseBadReply
 	case timeout && at.Via.Addr.IsValid():
-		return CauseTimeoutAtVIP
+		return healthcheck.CauseTimeoutAtVIP
 	case timeout:
-		return CauseTimeout
+		return healthcheck.CauseTimeout
 	}
-	return CauseError
+	return healthcheck.CauseError
 }
 
 // finding is the state of a real server according to all its checks.
 type finding struct {
 	Track
-	cause Cause // of Reason
+	cause healthcheck.Cause // of Reason
 }
 
 // worst returns the worst state of a server's targets.
@@ -70,7 +46,7 @@ func worst(targets []*target) finding {
 			reason = "it was down on the previous active director, and has yet to pass its checks here"
 		}
 		switch {
-		case x.State == Down && (v.State != Down || v.cause == CauseOtherRole && t.cause != CauseOtherRole):
+		case x.State == Down && (v.State != Down || v.cause == healthcheck.CauseOtherRole && t.cause != healthcheck.CauseOtherRole):
 			v = finding{Track{State: Down, Since: x.Since, Reason: reason}, t.cause}
 		case x.State == Down:
 		case x.State == Unknown && v.State == Up:
@@ -87,6 +63,6 @@ func worst(targets []*target) finding {
 
 // lostRole reports whether a server that was down because it had another role has now failed.
 func lostRole(before, now *Verdict) bool {
-	return before.State == Down && now.State == Down && before.Cause == CauseOtherRole && now.Cause != CauseOtherRole &&
-		now.Cause != CauseHeldDown && now.Cause != CauseDirectorHung
+	return before.State == Down && now.State == Down && before.Cause == healthcheck.CauseOtherRole && now.Cause != healthcheck.CauseOtherRole &&
+		now.Cause != healthcheck.CauseHeldDown && now.Cause != healthcheck.CauseDirectorHung
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -43,5 +44,5 @@ func (e *Engine) withEjection(service ipvs.Key, server ipvs.DestKey, x finding, 
 	if why == "" || x.State == Down || e.others.of(service, server).State != Unknown {
 		return x
 	}
-	return finding{Track{State: Down, Since: now, Reason: why}, CauseEjected}
+	return finding{Track{State: Down, Since: now, Reason: why}, healthcheck.CauseEjected}
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/loadweights"
 	"github.com/drover-lb/drover/controller/plan"
@@ -19,29 +20,12 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Target is a check and its destination. It is comparable; servers with equal targets share a probe.
-type Target struct {
-	Check spec.Check
-	Place spec.Place
-}
-
-// Prober runs a probe. weight is the weight that the check assigns to the server, or AsConfigured. mark is the firewall mark for packets, 0
-// for none. The error describes the failure for users. Probe is called concurrently, and must return soon after ctx ends.
-//
-// For a place with a real server (Via) and no mark, the Prober must reach the VIP through that server itself, or return a [*TableError].
-type Prober interface {
-	Probe(ctx context.Context, t Target, mark uint32) (weight int, err error)
-}
-
-// AsConfigured is returned by probes that do not assign a weight.
-const AsConfigured = -1
-
 // DefaultInFlight is the default limit of concurrent probes.
 const DefaultInFlight = 512
 
 // Options configure an Engine. Only Prober is required.
 type Options struct {
-	Prober   Prober
+	Prober   healthcheck.Prober
 	Marks    uint32 // first mark of private services; 0 disables them, and probes use the servers' own addresses
 	InFlight int    // default DefaultInFlight
 	// Direct reports whether the Prober can reach VIPs through real servers without private services. It is called frequently, but only if
@@ -56,7 +40,7 @@ type Options struct {
 	// Viewed is called after each new View, and must not block.
 	Viewed func()
 	// Poller runs the probes that it supports instead of the Prober; nil for none. [Engine.Run] closes it.
-	Poller Poller
+	Poller healthcheck.Poller
 }
 
 // Event is a change of a service or of one of its real servers. Existing programs read its flags, which result in the kind and level of a notification.
@@ -113,7 +97,7 @@ type Engine struct {
 	origin    time.Time                // of the slots in which probes start
 	checks    map[spec.Check]*spec.Check
 	targets   targetSet
-	spare     []*Polled // ended probes, for reuse
+	spare     []*healthcheck.Polled // ended probes, for reuse
 	queue     queue
 	waiting   []*target // targets that wait for their private service
 	inFlight  int
@@ -152,26 +136,26 @@ type target struct {
 	silent bool // the agent of the server is silent
 	fenced bool // see [Agent]
 	slack  time.Duration
-	cancel func()    // cancels the probe that runs in a goroutine; nil if there is none
-	polled *Polled   // the probe that the Poller runs; nil if there is none
-	began  time.Time // start time of the probe
+	cancel func()              // cancels the probe that runs in a goroutine; nil if there is none
+	polled *healthcheck.Polled // the probe that the Poller runs; nil if there is none
+	began  time.Time           // start time of the probe
 	last   atomic.Pointer[lastResult]
 
 	blocked atomic.Pointer[BlockedCheck] // nil if the last probe could run
 	mark    atomic.Uint32                // of the last probe
 
-	cause   Cause // of the last result
-	faults  uint8 // consecutive failures without a reply, while cause is CauseOtherRole
-	passed  bool  // a probe has succeeded on this director
-	replied bool  // the last probe failed with a [*ReplyError]
-	late    bool  // the server accepts connections, but responds after the timeout
-	patient bool  // the next probe gets the whole timeout despite the fence
-	slow    bool  // the agent is silent, but the last reply took longer than [silentTimeout] allows
-	awaited bool  // the next result may confirm the failure of a server, or show where its load has moved
-	newPath bool  // it probes a path to which a server is yet to switch
-	anycast bool  // this director forwards to the server even if it is not active
-	limited bool  // see [probeBudget]
-	idle    bool  // it assigns weight 0, and other servers serve; only valid while the limit applies
+	cause   healthcheck.Cause // of the last result
+	faults  uint8             // consecutive failures without a reply, while cause is CauseOtherRole
+	passed  bool              // a probe has succeeded on this director
+	replied bool              // the last probe failed with a [*ReplyError]
+	late    bool              // the server accepts connections, but responds after the timeout
+	patient bool              // the next probe gets the whole timeout despite the fence
+	slow    bool              // the agent is silent, but the last reply took longer than [silentTimeout] allows
+	awaited bool              // the next result may confirm the failure of a server, or show where its load has moved
+	newPath bool              // it probes a path to which a server is yet to switch
+	anycast bool              // this director forwards to the server even if it is not active
+	limited bool              // see [probeBudget]
+	idle    bool              // it assigns weight 0, and other servers serve; only valid while the limit applies
 	// delaysReset is set if all its users have the rule [spec.ResetIfFailed].
 	delaysReset bool
 	history     history
@@ -181,7 +165,7 @@ type result struct {
 	t      *target
 	err    error
 	weight int
-	reply  string // see [LastCheck]
+	reply  string // see [healthcheck.LastCheck]
 	began  time.Time
 }
 
@@ -523,12 +507,12 @@ func (t *target) add(r *result, reason string, now time.Time) (changed bool) {
 
 // recordCause records the kind of a result, and reports whether it affects panic mode, a trial or the role.
 func (t *target) recordCause(err error) (changed bool) {
-	passed, replied := t.passed || err == nil, isReply(err)
+	passed, replied := t.passed || err == nil, healthcheck.IsReply(err)
 	if err == nil {
 		replied = t.replied && t.track.State == Down // until it is up again
 	}
 	cause, late := t.nextCause(err), t.nextLate(err)
-	roleChanged := (cause == CauseOtherRole) != (t.cause == CauseOtherRole)
+	roleChanged := (cause == healthcheck.CauseOtherRole) != (t.cause == healthcheck.CauseOtherRole)
 	kindChanged := replied != t.replied || late != t.late
 	changed = passed != t.passed || kindChanged || roleChanged
 	t.passed, t.cause = passed, cause
@@ -538,17 +522,17 @@ func (t *target) recordCause(err error) (changed bool) {
 
 // nextCause returns the cause after a result. A server with another role keeps that cause until it is up, or has failed as often as one
 // that was up would have to.
-func (t *target) nextCause(err error) Cause {
+func (t *target) nextCause(err error) healthcheck.Cause {
 	switch {
-	case t.Check.SelectsRole && Declined(err):
+	case t.Check.SelectsRole && healthcheck.Declined(err):
 		t.faults = 0
-		return CauseOtherRole
+		return healthcheck.CauseOtherRole
 	case err == nil && t.track.State == Down:
 		return t.cause
-	case t.cause != CauseOtherRole || t.track.State != Down:
+	case t.cause != healthcheck.CauseOtherRole || t.track.State != Down:
 	case int(t.faults)+1 < t.Check.Fall:
 		t.faults++
-		return CauseOtherRole
+		return healthcheck.CauseOtherRole
 	}
 	return causeOf(err, &t.Place)
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/ipvs"
@@ -28,7 +29,7 @@ type world struct {
 	takes time.Duration
 }
 
-func (w *world) Probe(ctx context.Context, t Target, mark uint32) (int, error) {
+func (w *world) Probe(ctx context.Context, t healthcheck.Target, mark uint32) (int, error) {
 	server := t.Place.To.Addr()
 	if t.Place.Via.Addr.IsValid() {
 		server = t.Place.Via.Addr
@@ -47,7 +48,7 @@ func (w *world) Probe(ctx context.Context, t Target, mark uint32) (int, error) {
 	w.mu.Lock()
 	w.now--
 	w.mu.Unlock()
-	return AsConfigured, err
+	return healthcheck.AsConfigured, err
 }
 
 func (w *world) set(addr string, err error) {
@@ -414,12 +415,12 @@ func TestTakeoverKeepsState(t *testing.T) {
 	})
 	run(t, Options{}, func(e *Engine, w *world) {
 		w.set("10.0.0.2", errors.New("bad"))
-		var x Shared
+		var x healthcheck.Shared
 		if err := json.Unmarshal(shared, &x); err != nil {
 			t.Fatal(err)
 		}
 		e.SetSpec(s)
-		e.SetShared(x.View(s, time.Now()))
+		e.SetShared(ViewOf(&x, s, time.Now()))
 		synctest.Wait()
 		if got := states(e.View(), s, 0); got != "up down up down" {
 			t.Errorf("a standby with the state: %s", got)
@@ -430,7 +431,7 @@ func TestTakeoverKeepsState(t *testing.T) {
 		if _, n := w.probes(); n-before > 4*5 {
 			t.Errorf("%d probes of a standby in 20 s", n-before)
 		}
-		e.SetShared(x.View(s, time.Now()))
+		e.SetShared(ViewOf(&x, s, time.Now()))
 		synctest.Wait()
 		e.SetLead(true)
 		synctest.Wait()

@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -29,6 +30,6 @@ func (svc *service) isFenced(j int) bool {
 	if svc.spec.Everywhere || svc.spec.RealServers[j].Forward == ipvs.Masq {
 		return false
 	}
-	reported := svc.inputs[j].Cause == CauseDirectorHung // by the active director
+	reported := svc.inputs[j].Cause == healthcheck.CauseDirectorHung // by the active director
 	return reported || slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.fenced })
 }

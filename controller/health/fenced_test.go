@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -25,7 +26,7 @@ func TestFencedServer(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		expect("while it replies", Up, false)
 		e.SetAgents(nil)
-		w.set("10.0.0.1", &TimeoutError{})
+		w.set("10.0.0.1", &healthcheck.TimeoutError{})
 		time.Sleep(2 * w.takes)
 		fence()
 		time.Sleep(90 * time.Millisecond)
@@ -63,11 +64,11 @@ func TestFencedServerPassesChecks(t *testing.T) {
 			}
 			e.SetSpec(s)
 			time.Sleep(3 * time.Second)
-			w.set("10.0.0.1", &TimeoutError{})
+			w.set("10.0.0.1", &healthcheck.TimeoutError{})
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {Fenced: true}})
 			time.Sleep(5 * time.Second)
 			w.set("10.0.0.1", nil)
-			if v := verdictAfter(10 * time.Second); v.State != tc.during || v.State == Down && (!v.Provisional || v.Cause != CauseDirectorHung) {
+			if v := verdictAfter(10 * time.Second); v.State != tc.during || v.State == Down && (!v.Provisional || v.Cause != healthcheck.CauseDirectorHung) {
 				t.Errorf("%v, during the hang: %+v", tc, v)
 			}
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {}})
@@ -85,7 +86,7 @@ func TestStandbyHoldsFencedServer(t *testing.T) {
 		e.SetSpec(s)
 		e.SetLead(false)
 		time.Sleep(time.Minute)
-		for _, reported := range []Verdict{{State: Down, Cause: CauseDirectorHung}, {State: Up}} {
+		for _, reported := range []Verdict{{State: Down, Cause: healthcheck.CauseDirectorHung}, {State: Up}} {
 			reported.Memory.Checks = Up
 			e.SetShared(View{service: {Servers: map[ipvs.DestKey]Verdict{first: reported}}})
 			time.Sleep(time.Second)

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 )
 
-var errClosed = &ReplyError{errors.New("connection refused")}
+var errClosed = &healthcheck.ReplyError{errors.New("connection refused")}
 
 // poolOf returns a service with a member from 10.0.0.1 on for each letter: m is ordinary, s is stopping, r is remembered.
 func poolOf(t *testing.T, keys, members string) *spec.Spec {
@@ -68,7 +69,7 @@ func TestOnlyConfirmedFailuresAreFlaps(t *testing.T) {
 			first := s.Services[0].RealServers[0].DestKey
 			e.SetSpec(s)
 			time.Sleep(time.Second)
-			w.set("10.0.0.1", &TimeoutError{})
+			w.set("10.0.0.1", &healthcheck.TimeoutError{})
 			time.Sleep(2 * w.takes) // a probe that is already running still passes
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {Late: true, Silent: true}})
 			time.Sleep(silence)
@@ -123,7 +124,7 @@ func TestRememberedMembersMustPassThroughTheVIP(t *testing.T) {
 		if got := withClients(Want(s, e.View(), before)); got != "1" {
 			t.Errorf("after probes of their own addresses, %s have clients", got)
 		}
-		w.set("10.0.0.3", &TimeoutError{})
+		w.set("10.0.0.3", &healthcheck.TimeoutError{})
 		e.SetPath(true)
 		for range 100 {
 			time.Sleep(50 * time.Millisecond)

@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"time"
+
+	"github.com/drover-lb/drover/api/healthcheck"
 )
 
 // follow copies the state of the active director to the pools, and uses it as the initial state for checks when this director becomes
@@ -47,7 +49,7 @@ func (e *Engine) follow(v View) {
 
 // stateIn returns the state of t according to the verdict for a server that uses it.
 func (t *target) stateIn(x *Verdict) State {
-	if x.Cause == CauseOtherRole && !t.Check.SelectsRole {
+	if x.Cause == healthcheck.CauseOtherRole && !t.Check.SelectsRole {
 		return Up
 	}
 	return x.Memory.Checks
@@ -61,8 +63,8 @@ func (t *target) adopt(x *Verdict) {
 		t.replied = state == Down && x.Memory.Replied
 	}
 	t.late = state == Down && x.Memory.Late
-	if state == Down && x.Cause == CauseOtherRole {
-		t.cause = CauseOtherRole
+	if state == Down && x.Cause == healthcheck.CauseOtherRole {
+		t.cause = healthcheck.CauseOtherRole
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -15,12 +16,12 @@ import (
 // roles is a Prober for a primary at 10.0.0.1 and a replica at 10.0.0.2.
 type roles struct{}
 
-func (roles) Probe(_ context.Context, t Target, _ uint32) (int, error) {
+func (roles) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	time.Sleep(30 * time.Millisecond)
 	if role := []string{"", "/primary", "/replica"}[t.Place.To.Addr().As4()[3]]; t.Check.SelectsRole && t.Check.HTTP.URI != role {
-		return AsConfigured, &ReplyError{&DeclinedError{errors.New("status 503")}}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{&healthcheck.DeclinedError{errors.New("status 503")}}
 	}
-	return AsConfigured, nil
+	return healthcheck.AsConfigured, nil
 }
 
 func TestHandoverKeepsSharedChecks(t *testing.T) {
@@ -58,7 +59,7 @@ func TestHandoverKeepsSharedChecks(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second)
 			record := Share(s, active.View(), time.Now())
-			shared := record.View(s, time.Now())
+			shared := ViewOf(&record, s, time.Now())
 			standby.SetShared(shared)
 			time.Sleep(time.Second)
 			handOver(standby, shared)
@@ -83,16 +84,16 @@ func TestFollowKeepsPassingChecks(t *testing.T) {
 	}
 	s := &f.Spec
 	passing, failing, server := s.Services[0].Key, s.Services[1].Key, s.Services[0].RealServers[0].DestKey
-	up, down := map[string]SharedServer{server.String(): {State: "up"}}, map[string]SharedServer{server.String(): {State: "down"}}
-	for name, record := range map[string]Shared{
-		"complete": {Services: map[string]map[string]SharedServer{passing.String(): up, failing.String(): down}},
-		"cut":      {Services: map[string]map[string]SharedServer{failing.String(): down}, Cut: true},
+	up, down := map[string]healthcheck.SharedServer{server.String(): {State: "up"}}, map[string]healthcheck.SharedServer{server.String(): {State: "down"}}
+	for name, record := range map[string]healthcheck.Shared{
+		"complete": {Services: map[string]map[string]healthcheck.SharedServer{passing.String(): up, failing.String(): down}},
+		"cut":      {Services: map[string]map[string]healthcheck.SharedServer{failing.String(): down}, Cut: true},
 	} {
 		for range 10 { // services are visited in a random order
 			run(t, Options{}, func(e *Engine, _ *world) {
 				e.SetSpec(s)
 				time.Sleep(time.Second)
-				e.SetShared(record.View(s, time.Now()))
+				e.SetShared(ViewOf(&record, s, time.Now()))
 				time.Sleep(time.Second)
 				e.SetLead(true)
 				time.Sleep(10 * time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 )
@@ -18,11 +19,11 @@ import (
 // reporter is a Prober whose servers report weights. A server without one refuses connections.
 type reporter struct{ weights sync.Map }
 
-func (r *reporter) Probe(_ context.Context, t Target, _ uint32) (int, error) {
+func (r *reporter) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	if w, ok := r.weights.Load(t.Place.To.Addr().String()); ok {
 		return w.(int), nil
 	}
-	return AsConfigured, &ReplyError{Err: syscall.ECONNREFUSED}
+	return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: syscall.ECONNREFUSED}
 }
 
 // weighted starts an engine for a service with weight_header, whose three servers report the weights 2, 1 and 0.
@@ -106,14 +107,14 @@ func TestStandbyUsesSharedWeightsAndCauses(t *testing.T) {
 		r.weights.Delete("10.0.0.2")
 		r.weights.Store("10.0.0.3", 7)
 		time.Sleep(3 * time.Second)
-		var shared Shared
+		var shared healthcheck.Shared
 		if b, err := json.Marshal(Share(s, active.View(), time.Now())); err != nil || json.Unmarshal(b, &shared) != nil {
 			t.Fatal(err)
 		}
-		standby.SetShared(shared.View(s, time.Now()))
+		standby.SetShared(ViewOf(&shared, s, time.Now()))
 		time.Sleep(10 * time.Second)
 		expectWeights(t, standby, s, [3]int{0, -1, 7})
-		if got := Reports(s, standby.View())[0].Servers[1].Cause; got != CauseRefused {
+		if got := Reports(s, standby.View())[0].Servers[1].Cause; got != healthcheck.CauseRefused {
 			t.Errorf("cause %q", got)
 		}
 	})
@@ -125,14 +126,14 @@ func TestCauseOf(t *testing.T) {
 	for _, tc := range []struct {
 		err  error
 		at   *spec.Place
-		want Cause
+		want healthcheck.Cause
 	}{
 		{nil, own, ""},
-		{&ReplyError{Err: syscall.ECONNREFUSED}, vip, CauseRefused},
-		{&ReplyError{Err: errors.New(`the body is "connection refused"`)}, vip, CauseBadReply},
-		{&TimeoutError{After: time.Second}, own, CauseTimeout},
-		{&TimeoutError{After: time.Second}, vip, CauseTimeoutAtVIP},
-		{syscall.EHOSTUNREACH, own, CauseError},
+		{&healthcheck.ReplyError{Err: syscall.ECONNREFUSED}, vip, healthcheck.CauseRefused},
+		{&healthcheck.ReplyError{Err: errors.New(`the body is "connection refused"`)}, vip, healthcheck.CauseBadReply},
+		{&healthcheck.TimeoutError{After: time.Second}, own, healthcheck.CauseTimeout},
+		{&healthcheck.TimeoutError{After: time.Second}, vip, healthcheck.CauseTimeoutAtVIP},
+		{syscall.EHOSTUNREACH, own, healthcheck.CauseError},
 	} {
 		if got := causeOf(tc.err, tc.at); got != tc.want {
 			t.Errorf("%v: %q, want %q", tc.err, got, tc.want)

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -23,16 +24,16 @@ type scripted struct {
 	states string
 }
 
-func (s *scripted) Probe(_ context.Context, t Target, _ uint32) (int, error) {
+func (s *scripted) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch state := s.states[t.Place.To.Addr().As4()[3]-1]; {
 	case state == 's':
-		return AsConfigured, errors.New("no route to host")
+		return healthcheck.AsConfigured, errors.New("no route to host")
 	case state == 'r', t.Check.HTTP.URI == "/typo":
-		return AsConfigured, &ReplyError{errors.New("status 503")}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{errors.New("status 503")}
 	}
-	return AsConfigured, nil
+	return healthcheck.AsConfigured, nil
 }
 
 // become changes the states, and waits until the checks have settled.
@@ -61,7 +62,7 @@ func used(e *Engine, s *spec.Spec) (out string) {
 	return out
 }
 
-func startEngine(t *testing.T, p Prober, s *spec.Spec) (e *Engine, stop func()) {
+func startEngine(t *testing.T, p healthcheck.Prober, s *spec.Spec) (e *Engine, stop func()) {
 	e = New(Options{Prober: p})
 	e.SetSpec(s)
 	return e, runtest.Start(t, e.Run)
@@ -149,13 +150,13 @@ func TestTrialSurvivesFailover(t *testing.T) {
 		active.SetSpec(s)
 		p.become("uur")
 		text, err := json.Marshal(Share(s, active.View(), time.Now()))
-		var shared Shared
+		var shared healthcheck.Shared
 		if err := errors.Join(err, json.Unmarshal(text, &shared)); err != nil {
 			t.Fatal(err)
 		}
 		standby, stopStandby := startEngine(t, p, s)
 		defer stopStandby()
-		standby.SetShared(shared.View(s, time.Now()))
+		standby.SetShared(ViewOf(&shared, s, time.Now()))
 		for _, lead := range []bool{false, true} {
 			standby.SetLead(lead)
 			p.become("uur")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -26,8 +27,8 @@ func (m *member) noteKept(wasKept, mayBePrimary bool, now time.Time) {
 
 // isStalled reports whether the server has accepted the connection of a probe, and has not responded in time.
 func isStalled(err error) bool {
-	_, stalled := errors.AsType[*StalledError](err)
-	return stalled && !isReply(err)
+	_, stalled := errors.AsType[*healthcheck.StalledError](err)
+	return stalled && !healthcheck.IsReply(err)
 }
 
 // nextLate returns target.late after a result. An overloaded server also drops some connections, when its queue is full.
@@ -37,7 +38,7 @@ func (t *target) nextLate(err error) bool {
 		return t.late && t.track.State == Down // until it is up again
 	case isStalled(err):
 		return true
-	case isReply(err), t.silent:
+	case healthcheck.IsReply(err), t.silent:
 		return false
 	}
 	return t.late && t.history.unanswered < t.Check.Fall

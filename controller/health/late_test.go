@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -54,9 +55,9 @@ func TestSlowServersStay(t *testing.T) {
 // delayed is a Prober for the first server: it accepts connections unless blocked is set, and responds after 2 s.
 type delayed struct{ blocked bool }
 
-func (d delayed) Probe(ctx context.Context, t Target, _ uint32) (int, error) {
+func (d delayed) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	if t.Place.To.Addr().As4()[3] != 1 {
-		return AsConfigured, nil
+		return healthcheck.AsConfigured, nil
 	}
 	response := time.After(2 * time.Second)
 	blocked := d.blocked && time.Now().Minute() > 0
@@ -65,13 +66,13 @@ func (d delayed) Probe(ctx context.Context, t Target, _ uint32) (int, error) {
 	}
 	select {
 	case <-response:
-		return AsConfigured, nil
+		return healthcheck.AsConfigured, nil
 	case <-ctx.Done():
 	}
 	if blocked {
-		return AsConfigured, &TimeoutError{t.Check.Timeout}
+		return healthcheck.AsConfigured, &healthcheck.TimeoutError{t.Check.Timeout}
 	}
-	return AsConfigured, &StalledError{"connected, but no answer", &TimeoutError{t.Check.Timeout}}
+	return healthcheck.AsConfigured, &healthcheck.StalledError{"connected, but no answer", &healthcheck.TimeoutError{t.Check.Timeout}}
 }
 
 // A long timeout does not delay finding a server behind a hung director, and still applies to one that is only slow.
@@ -141,7 +142,7 @@ func TestNextLate(t *testing.T) {
 		{false, Up, errLate, true},
 		{true, Down, errSilent, true},
 		{true, Down, errWrong, false},
-		{false, Down, &ReplyError{errLate}, false},
+		{false, Down, &healthcheck.ReplyError{errLate}, false},
 	} {
 		x := newScene(t, byDefault, errLate).first
 		x.late, x.track.State = c.late, c.state
@@ -214,7 +215,7 @@ func TestWhomPanicModeKeeps(t *testing.T) {
 		return server{member{Memory: m, state: Down}, in}
 	}
 	silent, late, spared := fell(Memory{}, Input{}), fell(Memory{}, Input{Late: true}), fell(Memory{Spared: true}, Input{})
-	replies, gone := fell(Memory{Unfit: true}, Input{Replied: true}), fell(Memory{}, Input{Cause: CauseHostGone})
+	replies, gone := fell(Memory{Unfit: true}, Input{Replied: true}), fell(Memory{}, Input{Cause: healthcheck.CauseHostGone})
 	longAgo := now.Add(-time.Hour)
 	for name, c := range map[string]struct {
 		servers    []server

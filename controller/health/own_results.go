@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/ipvs"
@@ -76,7 +77,7 @@ func (e *Engine) Try(ctx context.Context, service ipvs.Key, server ipvs.DestKey)
 		return Unknown, nil
 	}
 	for _, t := range svc.targets[j] {
-		probe, mark := Target{*t.Check, t.Place}, t.mark.Load()
+		probe, mark := healthcheck.Target{*t.Check, t.Place}, t.mark.Load()
 		if !svc.spec.Everywhere && t.Place.Via.Addr.IsValid() {
 			probe.Place, mark = svc.spec.Place(t.Check, spec.PathRIP, &svc.spec.RealServers[j].Destination), t.Check.Mark
 		}
@@ -85,7 +86,7 @@ func (e *Engine) Try(ctx context.Context, service ipvs.Key, server ipvs.DestKey)
 		cancel()
 		switch {
 		case err == nil:
-		case ctx.Err() != nil, notSent(err), t.Check.SelectsRole && Declined(err):
+		case ctx.Err() != nil, notSent(err), t.Check.SelectsRole && healthcheck.Declined(err):
 			return Unknown, nil
 		default:
 			return Down, err
@@ -96,9 +97,9 @@ func (e *Engine) Try(ctx context.Context, service ipvs.Key, server ipvs.DestKey)
 
 // notSent reports whether a probe has failed before it asked the server.
 func notSent(err error) bool {
-	_, table := errors.AsType[*TableError](err)
+	_, table := errors.AsType[*healthcheck.TableError](err)
 	_, forbidden := errors.AsType[*spec.ForbiddenError](err)
-	return table || forbidden || errors.Is(err, ErrNotAsked) || exhausted.Is(err)
+	return table || forbidden || errors.Is(err, healthcheck.ErrNotAsked) || exhausted.Is(err)
 }
 
 // Vouched has real servers that pass their checks on another director, by service.
@@ -114,10 +115,10 @@ func (e *Engine) isVouched(t *target, err error) bool {
 	if all == nil || len(*all) == 0 || t.Check.SelectsRole || t.Place.To.Addr().IsLoopback() || e.onTrial(t) {
 		return false
 	}
-	_, setup := errors.AsType[*SetupError](err)
+	_, setup := errors.AsType[*healthcheck.SetupError](err)
 	for _, svc := range t.users {
 		servers := (*all)[svc.spec.Key]
-		if len(servers) == 0 || !svc.spec.Everywhere && !isReply(err) && !setup {
+		if len(servers) == 0 || !svc.spec.Everywhere && !healthcheck.IsReply(err) && !setup {
 			continue
 		}
 		j := slices.IndexFunc(svc.targets, func(list []*target) bool { return slices.Contains(list, t) })

@@ -5,39 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
-
-// Poller runs simple probes on the goroutine of the engine, with the same results as the [Prober] at a fraction of its CPU time. Only Wake
-// is called by other goroutines.
-type Poller interface {
-	// Start starts a probe without blocking. If it returns false, the Prober runs the probe instead.
-	Start(p *Polled) bool
-	// Wait returns the probes that have ended, and waits if there are none: until the given time, or until Wake is called. The result
-	// is valid until the next call.
-	Wait(until time.Time) []*Polled
-	// Wake ends the current or the next Wait.
-	Wake()
-	// Close ends all probes without results.
-	Close()
-}
-
-// Polled is a probe that a [Poller] runs.
-type Polled struct {
-	Target Target
-	Mark   uint32
-	// Deadline is the end of the timeout. The engine may bring it forward between calls of Wait.
-	Deadline time.Time
-
-	// Weight and Err are the results of [Prober.Probe], and Reply is the text for [SetReply].
-	Weight int
-	Err    error
-	Reply  string
-	// Resume is set instead of a result if the rest of the probe may block. It is called once, like Probe.
-	Resume func(ctx context.Context) (weight int, err error)
-
-	of *target
-}
 
 // maxBurst is the number of probes that are started before the Poller reads replies, which would otherwise seem to be late.
 const maxBurst = 32
@@ -55,13 +25,13 @@ func (e *Engine) signal() {
 func (e *Engine) launch(ctx context.Context, running *sync.WaitGroup, t *target, mark uint32) {
 	t.began = time.Now()
 	t.mark.Store(mark)
-	var p *Polled
+	var p *healthcheck.Polled
 	if n := len(e.spare); n > 0 {
 		p, e.spare = e.spare[n-1], e.spare[:n-1]
 	} else {
-		p = new(Polled)
+		p = new(healthcheck.Polled)
 	}
-	*p = Polled{Target: Target{*t.Check, t.Place}, Mark: mark, Deadline: t.began.Add(t.timeout()), of: t}
+	*p = healthcheck.Polled{Target: healthcheck.Target{Check: *t.Check, Place: t.Place}, Mark: mark, Deadline: t.began.Add(t.timeout()), Owner: t}
 	p.Target.Check.Timeout = t.timeout()
 	if e.opts.Poller != nil && e.opts.Poller.Start(p) {
 		t.polled = p
@@ -72,13 +42,14 @@ func (e *Engine) launch(ctx context.Context, running *sync.WaitGroup, t *target,
 }
 
 // resume runs the rest of a probe in a goroutine.
-func (e *Engine) resume(ctx context.Context, running *sync.WaitGroup, p *Polled) {
+func (e *Engine) resume(ctx context.Context, running *sync.WaitGroup, p *healthcheck.Polled) {
 	ctx, cancel := context.WithDeadline(ctx, p.Deadline)
-	p.of.cancel = cancel
-	r := result{t: p.of, began: p.of.began, reply: p.Reply}
+	t := p.Owner.(*target)
+	t.cancel = cancel
+	r := result{t: t, began: t.began, reply: p.Reply}
 	running.Go(func() {
 		defer cancel()
-		r.weight, r.err = p.Resume(context.WithValue(ctx, replyKey{}, &r.reply))
+		r.weight, r.err = p.Resume(healthcheck.WithReply(ctx, &r.reply))
 		e.results <- r // the channel has room for all running probes
 		if e.opts.Poller != nil {
 			e.opts.Poller.Wake()
@@ -107,12 +78,13 @@ func (e *Engine) await(ctx context.Context, running *sync.WaitGroup, timer *time
 
 func (e *Engine) poll(ctx context.Context, running *sync.WaitGroup, wait time.Duration) {
 	for _, p := range e.opts.Poller.Wait(time.Now().Add(wait)) {
-		p.of.polled = nil
+		t := p.Owner.(*target)
+		t.polled = nil
 		if p.Resume != nil {
 			e.resume(ctx, running, p)
 			continue
 		}
-		e.result(result{t: p.of, err: p.Err, weight: p.Weight, reply: p.Reply, began: p.of.began})
+		e.result(result{t: t, err: p.Err, weight: p.Weight, reply: p.Reply, began: t.began})
 		e.spare = append(e.spare, p)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 )
@@ -17,7 +18,7 @@ import (
 // onePod is a Prober for which only the server with one number has a weight.
 type onePod struct{ on atomic.Int32 }
 
-func (p *onePod) Probe(_ context.Context, t Target, _ uint32) (int, error) {
+func (p *onePod) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	if int32(t.Place.To.Addr().As4()[3]) == p.on.Load() {
 		return 1, nil
 	}

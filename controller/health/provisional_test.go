@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -27,13 +28,13 @@ type network struct {
 	states string
 }
 
-func (n *network) Probe(ctx context.Context, t Target, _ uint32) (int, error) {
+func (n *network) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	time.Sleep(time.Millisecond)
 	n.mu.Lock()
 	state := n.states[t.Place.To.Addr().As4()[3]-1]
 	n.mu.Unlock()
 	if t.Check.Kind == spec.CheckHost && state != 's' {
-		return AsConfigured, nil
+		return healthcheck.AsConfigured, nil
 	}
 	takes := time.Duration(0)
 	switch {
@@ -47,18 +48,18 @@ func (n *network) Probe(ctx context.Context, t Target, _ uint32) (int, error) {
 	select {
 	case <-ctx.Done():
 		if state == 'h' {
-			return AsConfigured, &StalledError{"connected, but no answer", &TimeoutError{t.Check.Timeout}}
+			return healthcheck.AsConfigured, &healthcheck.StalledError{"connected, but no answer", &healthcheck.TimeoutError{t.Check.Timeout}}
 		}
-		return AsConfigured, &TimeoutError{t.Check.Timeout}
+		return healthcheck.AsConfigured, &healthcheck.TimeoutError{t.Check.Timeout}
 	case <-time.After(takes):
 	}
 	if (state == 'c' || state == 'n') && t.Check.Kind != spec.CheckICMP {
-		return AsConfigured, &ReplyError{&RejectedError{errors.New("connection refused")}}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{&healthcheck.RejectedError{errors.New("connection refused")}}
 	}
 	if state == 'r' || t.Check.HTTP.URI == "/typo" {
-		return AsConfigured, &ReplyError{errors.New("status 503")}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{errors.New("status 503")}
 	}
-	return AsConfigured, nil
+	return healthcheck.AsConfigured, nil
 }
 
 // site has two directors with simulated kernels. The second follows the first until it takes over.
@@ -120,11 +121,11 @@ func (s *site) wait(d time.Duration) {
 		if n := s.engines[0].Revision(); n != s.revision && !s.tookOver {
 			s.revision = n
 			text, err := json.Marshal(Share(s.spec, s.engines[0].View(), time.Now()))
-			var shared Shared
+			var shared healthcheck.Shared
 			if err := errors.Join(err, json.Unmarshal(text, &shared)); err != nil {
 				s.t.Fatal(err)
 			}
-			s.engines[1].SetShared(shared.View(s.spec, time.Now()))
+			s.engines[1].SetShared(ViewOf(&shared, s.spec, time.Now()))
 		}
 		synctest.Wait()
 		for i, e := range s.engines {
@@ -356,7 +357,7 @@ func TestOwnAddressesAreListed(t *testing.T) {
 
 // In each row, the suspicion has just begun.
 func TestConfirms(t *testing.T) {
-	reported := func(s *scene) { s.inputs[0].Cause, s.first.track.State = CauseNotListening, Up }
+	reported := func(s *scene) { s.inputs[0].Cause, s.first.track.State = healthcheck.CauseNotListening, Up }
 	history := func(results ...error) func(*scene) { return func(s *scene) { s.probe(s.first, results...) } }
 	for name, c := range map[string]struct {
 		keys   string

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -108,7 +109,7 @@ func (s *Service) wasSafeguarded(k ipvs.DestKey) bool {
 // faultOf returns the fault of server j, which is down.
 func (c *confirmation) faultOf(j int) Fault {
 	switch svc := c.service; {
-	case svc.inputs[j].State != Down, svc.inputs[j].Cause == CauseEjected:
+	case svc.inputs[j].State != Down, svc.inputs[j].Cause == healthcheck.CauseEjected:
 		return FaultNone
 	case svc.spec.KeepsRejecting() && svc.onlyRejects(j):
 		return FaultRejects

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -103,7 +104,7 @@ func TestFaultOf(t *testing.T) {
 		want    Fault
 	}{
 		"held down":                        {byDefault, errWrong, func(s *scene) { s.inputs[0].State = Up }, FaultNone},
-		"ejected":                          {byDefault, errWrong, func(s *scene) { s.inputs[0].Cause = CauseEjected }, FaultNone},
+		"ejected":                          {byDefault, errWrong, func(s *scene) { s.inputs[0].Cause = healthcheck.CauseEjected }, FaultNone},
 		"a closed port":                    {byDefault, errRefused, unchanged, FaultRejects},
 		"the same with remove_if_lost":     {removesIfLost, errRefused, unchanged, FaultFails},
 		"its check passes without a reply": {byDefault, errWrong, func(s *scene) { s.first.Check.ReplyOptional = true }, FaultLost},

@@ -1,45 +1,16 @@
 package health
 
 import (
-	"context"
 	"errors"
 	"iter"
 	"maps"
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
-
-// LastCheck is the latest result of the slowest check of a real server.
-type LastCheck struct {
-	Type  string    `json:"type"`
-	Reply string    `json:"reply,omitempty"` // of the server, such as the status "200" for HTTP; "" if the type of check has nothing to add
-	When  time.Time `json:"when"`
-	Took  float64   `json:"took_seconds"`
-	Error string    `json:"error,omitempty"` // "" if it succeeded
-	Cause Cause     `json:"cause,omitempty"` // of Error
-	// Failures counts how often the server's checks have marked it down since this director started.
-	Failures int `json:"times_down"`
-	// Replied is set if the probe succeeded, or the server replied with a failure.
-	Replied bool `json:"-"`
-	// Stalled is set if the probe failed with a [*StalledError].
-	Stalled bool `json:"-"`
-}
-
-// NoReply is the text for [SetReply] if a probe has passed by waiting in vain for an error. It has no latency.
-const NoReply = "not refused"
-
-// replyKey is the context key for the reply of a server.
-type replyKey struct{}
-
-// SetReply lets a [Prober] report the reply that made a probe succeed. ctx is that of the probe.
-func SetReply(ctx context.Context, text string) {
-	if reply, ok := ctx.Value(replyKey{}).(*string); ok {
-		*reply = text
-	}
-}
 
 // checked has the services with their assigned targets.
 type checked map[ipvs.Key]checkedService
@@ -50,17 +21,17 @@ type checkedService struct {
 }
 
 // LastChecks returns the latest result for each real server that has one.
-func (e *Engine) LastChecks() map[ipvs.Key]map[ipvs.DestKey]LastCheck {
+func (e *Engine) LastChecks() map[ipvs.Key]map[ipvs.DestKey]healthcheck.LastCheck {
 	return e.LastChecksAt(func(netip.Addr) bool { return true })
 }
 
 // LastChecksAt is like [Engine.LastChecks] for the real servers with selected addresses.
-func (e *Engine) LastChecksAt(selected func(netip.Addr) bool) map[ipvs.Key]map[ipvs.DestKey]LastCheck {
+func (e *Engine) LastChecksAt(selected func(netip.Addr) bool) map[ipvs.Key]map[ipvs.DestKey]healthcheck.LastCheck {
 	all := e.checked.Load()
 	if all == nil {
 		return nil
 	}
-	out := make(map[ipvs.Key]map[ipvs.DestKey]LastCheck)
+	out := make(map[ipvs.Key]map[ipvs.DestKey]healthcheck.LastCheck)
 	for k := range *all {
 		if results := maps.Collect(e.LastChecksOf(k, selected)); len(results) > 0 {
 			out[k] = results
@@ -70,8 +41,8 @@ func (e *Engine) LastChecksAt(selected func(netip.Addr) bool) map[ipvs.Key]map[i
 }
 
 // LastChecksOf is like [Engine.LastChecksAt] for one service, and builds no maps. If selected is nil, it returns all real servers.
-func (e *Engine) LastChecksOf(service ipvs.Key, selected func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, LastCheck] {
-	return func(yield func(ipvs.DestKey, LastCheck) bool) {
+func (e *Engine) LastChecksOf(service ipvs.Key, selected func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck] {
+	return func(yield func(ipvs.DestKey, healthcheck.LastCheck) bool) {
 		svc := e.published(service)
 		for j, targets := range svc.targets {
 			server := svc.spec.RealServers[j].DestKey
@@ -85,7 +56,7 @@ func (e *Engine) LastChecksOf(service ipvs.Key, selected func(netip.Addr) bool) 
 	}
 }
 
-// lastResult is the immutable form in which a target stores its [LastCheck], in less than half of the memory.
+// lastResult is the immutable form in which a target stores its [healthcheck.LastCheck], in less than half of the memory.
 type lastResult struct {
 	when     time.Time
 	took     time.Duration
@@ -97,24 +68,24 @@ type lastResult struct {
 	otherRole, onTrial bool // see [OwnResults]
 }
 
-// resultTexts are the fields of a [LastCheck] that rarely change.
+// resultTexts are the fields of a [healthcheck.LastCheck] that rarely change.
 type resultTexts struct {
 	reply, err string
-	cause      Cause
+	cause      healthcheck.Cause
 }
 
 // noTexts is shared by all results without a reply and an error.
 var noTexts = new(resultTexts)
 
 // lastOf returns the most important result: failures take precedence over successes, then the slowest one.
-func lastOf(targets []*target) (out LastCheck, ok bool) {
+func lastOf(targets []*target) (out healthcheck.LastCheck, ok bool) {
 	failures := 0
 	for _, t := range targets {
 		r := t.last.Load()
 		if r == nil {
 			continue
 		}
-		x := LastCheck{Type: string(t.Check.Kind), Reply: r.texts.reply, When: r.when, Took: r.took.Seconds(), Error: r.texts.err,
+		x := healthcheck.LastCheck{Type: string(t.Check.Kind), Reply: r.texts.reply, When: r.when, Took: r.took.Seconds(), Error: r.texts.err,
 			Cause: r.texts.cause, Failures: int(r.failures), Replied: r.replied, Stalled: r.stalled}
 		failures = max(failures, x.Failures)
 		if failed := x.Error != ""; !ok || failed && out.Error == "" || failed == (out.Error != "") && x.Took > out.Took {
@@ -127,13 +98,13 @@ func lastOf(targets []*target) (out LastCheck, ok bool) {
 
 // record stores a result for LastChecks; down is set if it marked the server down.
 func (t *target) record(r *result, now time.Time, down, onTrial bool) {
-	x := &lastResult{when: now, took: now.Sub(r.began), texts: noTexts, replied: r.err == nil || isReply(r.err)}
+	x := &lastResult{when: now, took: now.Sub(r.began), texts: noTexts, replied: r.err == nil || healthcheck.IsReply(r.err)}
 	if before := t.last.Load(); before != nil {
 		x.failures, x.texts = before.failures, before.texts
 	}
-	_, x.stalled = errors.AsType[*StalledError](r.err)
-	x.otherRole, x.onTrial = t.Check.SelectsRole && Declined(r.err), onTrial
-	if r.reply == NoReply {
+	_, x.stalled = errors.AsType[*healthcheck.StalledError](r.err)
+	x.otherRole, x.onTrial = t.Check.SelectsRole && healthcheck.Declined(r.err), onTrial
+	if r.reply == healthcheck.NoReply {
 		x.took = 0
 	}
 	texts := resultTexts{reply: r.reply}

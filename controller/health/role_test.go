@@ -5,22 +5,23 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
 func TestCauseOfACheckThatSelectsARole(t *testing.T) {
-	declined := &ReplyError{Err: &DeclinedError{Err: errors.New("status 503")}}
-	refused := &ReplyError{Err: syscall.ECONNREFUSED}
+	declined := &healthcheck.ReplyError{Err: &healthcheck.DeclinedError{Err: errors.New("status 503")}}
+	refused := &healthcheck.ReplyError{Err: syscall.ECONNREFUSED}
 	for _, c := range []struct {
 		name    string
 		results []error
 		second  bool // another check fails
-		want    Cause
+		want    healthcheck.Cause
 	}{
-		{"a replica", []error{declined}, false, CauseOtherRole},
-		{"one lost probe", []error{declined, refused}, false, CauseOtherRole},
-		{"it has stopped", []error{declined, refused, refused}, false, CauseRefused},
-		{"its database fails", []error{declined}, true, CauseTimeout},
+		{"a replica", []error{declined}, false, healthcheck.CauseOtherRole},
+		{"one lost probe", []error{declined, refused}, false, healthcheck.CauseOtherRole},
+		{"it has stopped", []error{declined, refused, refused}, false, healthcheck.CauseRefused},
+		{"its database fails", []error{declined}, true, healthcheck.CauseTimeout},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			role := &target{track: Track{State: Down}}
@@ -30,7 +31,7 @@ func TestCauseOfACheckThatSelectsARole(t *testing.T) {
 			}
 			targets := []*target{role}
 			if c.second {
-				other := &target{track: Track{State: Down}, cause: CauseTimeout}
+				other := &target{track: Track{State: Down}, cause: healthcheck.CauseTimeout}
 				other.Check = &spec.Check{}
 				targets = append(targets, other)
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -20,10 +21,10 @@ const (
 
 // Results of probes.
 var (
-	errWrong   = &ReplyError{errors.New("status 503")}
-	errRefused = &ReplyError{&RejectedError{errors.New("connection refused")}}
-	errSilent  = &TimeoutError{time.Second}
-	errLate    = &StalledError{"connected, but no answer", errSilent}
+	errWrong   = &healthcheck.ReplyError{errors.New("status 503")}
+	errRefused = &healthcheck.ReplyError{&healthcheck.RejectedError{errors.New("connection refused")}}
+	errSilent  = &healthcheck.TimeoutError{time.Second}
+	errLate    = &healthcheck.StalledError{"connected, but no answer", errSilent}
 )
 
 // scene is a service at one moment, for the rules that the steps of [TestProvisionalFailures] cannot distinguish. Its first real server has
@@ -52,7 +53,7 @@ func newScene(t *testing.T, keys string, failure error) *scene {
 	}
 	s.first, s.key, s.hosts = s.targets[0][0], s.inputs[0].Key, s.engine.hostTargets(s.spec, s.now)
 	s.probe(s.first, failure, failure, failure)
-	s.first.track.State, s.inputs[0].State, s.inputs[0].Replied = Down, Down, isReply(failure)
+	s.first.track.State, s.inputs[0].State, s.inputs[0].Replied = Down, Down, healthcheck.IsReply(failure)
 	return s
 }
 

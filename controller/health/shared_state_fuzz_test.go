@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 )
 
@@ -20,11 +21,11 @@ func FuzzSharedView(f *testing.F) {
 	}
 	configured := file.Spec.Services[0].RealServers[0].DestKey
 	f.Fuzz(func(t *testing.T, record []byte) {
-		var shared Shared
+		var shared healthcheck.Shared
 		if json.Unmarshal(record, &shared) != nil {
 			return
 		}
-		for _, service := range shared.View(&file.Spec, time.Unix(1e9, 0)) {
+		for _, service := range ViewOf(&shared, &file.Spec, time.Unix(1e9, 0)) {
 			for key, v := range service.Servers {
 				if key != configured || v.State == Unknown || v.Portion.Weight > math.MaxUint16 || v.Memory.Flaps < 0 {
 					t.Errorf("%s has the verdict %+v", key, v)

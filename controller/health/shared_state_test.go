@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/ipvs"
@@ -54,7 +55,7 @@ func TestShareAtOnce(t *testing.T) {
 	svc := &s.Spec.Services[0]
 	server := svc.RealServers[0].DestKey
 	remote := Share(&s.Spec, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: {State: Up, Since: now, Memory: Memory{Checks: Up, Ramp: now}}}}}, now)
-	if x := remote.View(&s.Spec, now)[svc.Key].Servers[server]; x.Since.IsZero() || x.Memory.Ramp.IsZero() {
+	if x := ViewOf(&remote, &s.Spec, now)[svc.Key].Servers[server]; x.Since.IsZero() || x.Memory.Ramp.IsZero() {
 		t.Errorf("a starting slow start is received as %+v", x)
 	}
 }
@@ -66,7 +67,7 @@ func TestManyAreShared(t *testing.T) {
 	for i := range s.Services {
 		s.Services[i].Everywhere = true
 	}
-	var remote Shared
+	var remote healthcheck.Shared
 	run(t, Options{}, func(e *Engine, _ *world) {
 		e.SetLead(true)
 		e.SetSpec(s)
@@ -75,7 +76,7 @@ func TestManyAreShared(t *testing.T) {
 	})
 	run(t, Options{}, func(e *Engine, w *world) {
 		e.SetSpec(s)
-		e.SetShared(remote.View(s, time.Now()))
+		e.SetShared(ViewOf(&remote, s, time.Now()))
 		synctest.Wait()
 		for i := range s.Services {
 			w.set(s.Services[i].RealServers[50].Addr.String(), errors.New("only this director cannot reach it"))
@@ -96,9 +97,9 @@ func TestReasonIsNotRepeated(t *testing.T) {
 	server := svc.RealServers[0].DestKey
 	now := time.Now()
 	const text = "in other words"
-	verdict := Verdict{State: Down, Reason: text, Kept: true, Cause: CauseHostGone, Memory: Memory{Checks: Down}}
+	verdict := Verdict{State: Down, Reason: text, Kept: true, Cause: healthcheck.CauseHostGone, Memory: Memory{Checks: Down}}
 	remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: verdict}}}, now)
-	x := remote.View(s, now)[svc.Key].Servers[server]
+	x := ViewOf(&remote, s, now)[svc.Key].Servers[server]
 	e := &Engine{known: map[netip.Addr]Agent{server.Addr: {Silent: true}}}
 	found := finding{Track{State: x.State, Reason: x.Reason}, x.Cause}
 	if got := e.withAgent(svc.ListenerKey(), server.Addr, found, now).Reason; got != text {

@@ -5,21 +5,10 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
-
-// TableError is returned by a [Prober] that can reach VIPs through real servers itself ([Options].Direct), but not through this one: its
-// probes must use IPVS. The error does not affect the state of the server.
-type TableError struct{ Why error }
-
-func (e *TableError) Error() string { return e.Why.Error() }
-
-func (e *TableError) Unwrap() error { return e.Why }
-
-// ErrNotAsked is returned by a [Prober] that had no time left for the probe itself. It does not affect the state of the server, which is
-// probed again immediately.
-var ErrNotAsked = errors.New("the probe was not sent yet")
 
 // tabled is a real server that is probed with IPVS although the Prober reaches others itself.
 type tabled struct {
@@ -39,9 +28,9 @@ func (e *Engine) byTable(p *spec.Place) bool {
 // needsTable reports whether err does not affect the state of a real server, which must then be probed again. If its probes must use IPVS,
 // this is recorded.
 func (e *Engine) needsTable(err error, server netip.Addr) bool {
-	var t *TableError
+	var t *healthcheck.TableError
 	if !errors.As(err, &t) {
-		return errors.Is(err, ErrNotAsked)
+		return errors.Is(err, healthcheck.ErrNotAsked)
 	}
 	if _, known := e.tabled[server]; !known {
 		e.tabled[server] = tabled{why: t.Error(), since: time.Now()}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/drover-lb/drover/api/healthcheck"
 )
 
 // If a Prober reaches real servers itself, they get no marks, except for those that only IPVS can reach. A probe that was not sent does not
@@ -12,8 +14,8 @@ import (
 func TestEngineWithoutTable(t *testing.T) {
 	run(t, Options{Marks: 1000, Direct: func() bool { return true }}, func(e *Engine, w *world) {
 		s := sites(t, 1, 3, "{type: tcp, interval: 1s, fall: 1}")
-		w.set("10.0.0.2", &TableError{Why: errors.New("it is this host")})
-		w.set("10.0.0.3", ErrNotAsked)
+		w.set("10.0.0.2", &healthcheck.TableError{Why: errors.New("it is this host")})
+		w.set("10.0.0.3", healthcheck.ErrNotAsked)
 		e.SetPath(true)
 		e.SetSpec(s)
 		time.Sleep(100 * time.Millisecond)

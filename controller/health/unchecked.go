@@ -1,8 +1,11 @@
 package health
 
-import "github.com/drover-lb/drover/internal/health/panicmode"
+import (
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/internal/health/panicmode"
+)
 
-// keepFloor spares as many servers with [CauseListenerGone] as the floor of a service needs. No check confirms these reports, and the
+// keepFloor spares as many servers with [healthcheck.CauseListenerGone] as the floor of a service needs. No check confirms these reports, and the
 // programs may only have moved into containers.
 func (e *Engine) keepFloor(svc *service) {
 	var inService, out []*Input // reported servers, by their previous state
@@ -15,7 +18,7 @@ func (e *Engine) keepFloor(svc *service) {
 		all++
 		if in.State != Down || in.Spared {
 			serving++
-		} else if in.Cause == CauseListenerGone && e.others.of(svc.spec.Key, in.Key).State == Unknown {
+		} else if in.Cause == healthcheck.CauseListenerGone && e.others.of(svc.spec.Key, in.Key).State == Unknown {
 			if m := svc.pool.member(in.Key); m.state != Down || m.Spared {
 				inService = append(inService, in)
 			} else {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/ipvs"
@@ -28,18 +29,18 @@ type Service struct {
 	// Only a view from the active director has the following fields.
 
 	configured map[ipvs.DestKey]ipvs.Destination // paths in its specification
-	cut        bool                              // see [Shared]
+	cut        bool                              // see [healthcheck.Shared]
 }
 
 // Verdict is the state of a real server, and how it is used.
 type Verdict struct {
 	State   State
 	Since   time.Time
-	Reason  string  // why it is down, or not fully up
-	Cause   Cause   // of a failure in Reason; "" if there is none
-	Weight  uint32  // relative to the other servers of the service; valid if the server is up or Kept
-	Kept    bool    // it is down, but still in use
-	Portion Portion // components of Weight
+	Reason  string            // why it is down, or not fully up
+	Cause   healthcheck.Cause // of a failure in Reason; "" if there is none
+	Weight  uint32            // relative to the other servers of the service; valid if the server is up or Kept
+	Kept    bool              // it is down, but still in use
+	Portion Portion           // components of Weight
 	Memory  Memory
 	// Provisional is set if it is down, but its failure is not confirmed. It then keeps its connections.
 	Provisional bool
@@ -104,7 +105,7 @@ func (v View) known() View {
 }
 
 // OnTrial reports whether a server stays in service because it only fails changed checks that have never passed.
-func (v *Verdict) OnTrial() bool { return v.Memory.Spared && v.Cause != CauseListenerGone }
+func (v *Verdict) OnTrial() bool { return v.Memory.Spared && v.Cause != healthcheck.CauseListenerGone }
 
 // Failure returns why a server is down; "" if it is not down.
 func (v *Verdict) Failure() string {

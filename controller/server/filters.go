@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck/dnat"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/fence"
-	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/controller/portmark"
 	"github.com/drover-lb/drover/internal/problem"
 )

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/api/healthcheck/dnat"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/dnat"
-	"github.com/drover-lb/drover/controller/health/probe"
 )
 
 // nats opens the NAT for health checks.
@@ -47,7 +47,7 @@ func newProber(mark uint32, opened *atomic.Pointer[dnat.NAT], log *slog.Logger) 
 }
 
 // newPoller returns the poller for the simple checks of p; nil if it cannot be created.
-func newPoller(p *probe.Prober, log *slog.Logger) health.Poller {
+func newPoller(p *probe.Prober, log *slog.Logger) healthcheck.Poller {
 	poller, err := probe.NewPoller(p)
 	if err != nil {
 		log.Warn("TCP and HTTP checks need more CPU time than usual", "error", err)
@@ -59,15 +59,15 @@ func newPoller(p *probe.Prober, log *slog.Logger) health.Poller {
 // guardedProber only runs the commands that the director's own file permits, however they have reached the specification. The poller
 // runs no scripts.
 type guardedProber struct {
-	next health.Prober
+	next healthcheck.Prober
 	own  func() *spec.File
 }
 
-// Probe implements [health.Prober].
-func (g guardedProber) Probe(ctx context.Context, t health.Target, mark uint32) (weight int, err error) {
+// Probe implements [healthcheck.Prober].
+func (g guardedProber) Probe(ctx context.Context, t healthcheck.Target, mark uint32) (weight int, err error) {
 	if t.Check.Kind == spec.CheckScript {
 		if err := g.own().Director.Permit(&t.Check.Script); err != nil {
-			return health.AsConfigured, err
+			return healthcheck.AsConfigured, err
 		}
 		// The address of a pool member comes from its agent, and an IPv6 zone would put any text into the environment.
 		t.Place.To = netip.AddrPortFrom(t.Place.To.Addr().WithZone(""), t.Place.To.Port())

@@ -5,9 +5,9 @@ import (
 	"os/user"
 	"testing"
 
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 )
 
 func TestScriptGetsNoZoneFromAnAgent(t *testing.T) {
@@ -18,7 +18,7 @@ func TestScriptGetsNoZoneFromAnAgent(t *testing.T) {
 	g := guardedProber{new(probe.Prober), func() *spec.File { return &spec.File{Director: spec.Options{Scripts: true}} }}
 	check := spec.Check{Kind: spec.CheckScript, Script: spec.ScriptCheck{User: me.Username, Command: "/bin/sh\n-c\ntest $DROVER_RIP = ::1"}}
 	to := netip.MustParseAddrPort("[::1%text]:80")
-	if _, err := g.Probe(t.Context(), health.Target{Check: check, Place: spec.Place{To: to}}, 0); err != nil {
+	if _, err := g.Probe(t.Context(), healthcheck.Target{Check: check, Place: spec.Place{To: to}}, 0); err != nil {
 		t.Error(err)
 	}
 }

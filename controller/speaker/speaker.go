@@ -115,6 +115,3 @@ type PeerStatus struct {
 	// Restart reports whether the router keeps the routes of a speaker that has disappeared (graceful restart).
 	Restart bool `json:"graceful_restart,omitempty"`
 }
-
-// Established is the state of a session in which routes are exchanged.
-const Established = "established"

@@ -1,48 +1,15 @@
 package balance
 
-import "time"
+import (
+	"time"
 
-// Status is the state of a pool.
-type Status struct {
-	Name    string         `json:"name"`
-	Waiting int            `json:"waiting"` // requests in the queue
-	Servers []ServerStatus `json:"servers"`
-	// Unresolved maps the real servers whose host names have no addresses to the reason.
-	Unresolved map[string]string `json:"unresolved,omitempty"`
-	MinServers int               `json:"min_servers,omitempty"`
-}
-
-// ServerStatus is the state of a real server in a pool.
-type ServerStatus struct {
-	Name    string `json:"name"`
-	Address string `json:"address"`
-	State   string `json:"state"` // see [Pool.State]
-	Weight  int    `json:"weight"`
-	Active  int    `json:"active"` // active requests and connections
-	// Failures counts the requests that the server failed since the start: it refused the connection, closed it or took too long.
-	Failures uint64 `json:"failures"`
-	// Reason is why health checks have marked the server down. The distributor adds it.
-	Reason string `json:"reason,omitempty"`
-
-	Backup   bool      `json:"backup,omitempty"`
-	Since    time.Time `json:"since,omitzero"` // when checks or ejections last changed the state, or the server was added
-	Requests uint64    `json:"requests"`       // completed requests and connections
-	Sent     uint64    `json:"sent_bytes"`     // to the server
-	Received uint64    `json:"received_bytes"`
-
-	SessionsUntil time.Time `json:"sessions_until,omitzero"` // see [Pool.SessionsUntil]
-
-	// The distributor adds the remaining fields.
-	OtherRole    bool      `json:"other_role,omitempty"` // it is only down because checks select a role, such as the primary
-	Drained      bool      `json:"drained,omitempty"`
-	Checked      time.Time `json:"checked,omitzero"`        // start of the last probe
-	CheckSeconds float64   `json:"check_seconds,omitempty"` // its duration
-}
+	"github.com/drover-lb/drover/internal/admin"
+)
 
 // Status returns the current state of the pool. It omits the fallback addresses of names, unless they replace the preferred ones.
-func (p *Pool) Status(now time.Duration) Status {
-	out := Status{
-		Name: p.config.Name, Waiting: p.Waiting(), Servers: make([]ServerStatus, 0, len(p.servers)), Unresolved: p.config.Unresolved,
+func (p *Pool) Status(now time.Duration) admin.BalanceStatus {
+	out := admin.BalanceStatus{
+		Name: p.config.Name, Waiting: p.Waiting(), Servers: make([]admin.BalanceServerStatus, 0, len(p.servers)), Unresolved: p.config.Unresolved,
 		MinServers: p.config.MinServers,
 	}
 	up := make([]bool, len(p.servers))
@@ -55,7 +22,7 @@ func (p *Pool) Status(now time.Duration) Status {
 		if c.Fallback && !up[i] && p.Active(i) == 0 {
 			continue
 		}
-		out.Servers = append(out.Servers, ServerStatus{
+		out.Servers = append(out.Servers, admin.BalanceServerStatus{
 			Name: c.Name, Address: c.Endpoint().String(), State: p.State(i, now), Weight: c.Weight, Active: p.Active(i),
 			Failures: s.failures.Load(), Backup: c.Backup, Since: time.Unix(0, s.changed.Load()), Requests: s.requests.Load(),
 			Sent: s.sent.Load(), Received: s.received.Load(), SessionsUntil: p.SessionsUntil(i),

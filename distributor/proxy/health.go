@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -44,9 +45,9 @@ func (p *Proxy) SetUp() func(pool, server int, up bool) {
 }
 
 // Pools returns the state of all pools.
-func (p *Proxy) Pools() []balance.Status {
+func (p *Proxy) Pools() []admin.BalanceStatus {
 	pools := p.current().pools
-	out := make([]balance.Status, len(pools))
+	out := make([]admin.BalanceStatus, len(pools))
 	for i := range pools {
 		out[i] = pools[i].Status(clock())
 	}

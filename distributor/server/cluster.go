@@ -14,15 +14,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec/speckeys"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/health/risefall"
 )
 
 const (
@@ -138,7 +139,7 @@ func (m *member) unreported() []distconf.Member {
 	return m.inherited
 }
 
-const healthRecord gossip.Record[health.Shared] = gossip.HealthKey
+const healthRecord gossip.Record[healthcheck.Shared] = gossip.HealthKey
 
 // down returns the ports of real servers that the health checks of an active director have marked down, and those that it holds down.
 func (m *member) down() (out, held map[netip.Addr][]uint16) {
@@ -151,8 +152,8 @@ func (m *member) down() (out, held map[netip.Addr][]uint16) {
 		for _, servers := range s.Services {
 			for server, x := range servers {
 				switch at, err := netip.ParseAddrPort(server); {
-				case err != nil || x.State != health.Down.String() || x.Spared:
-				case x.Checks == health.Up.String():
+				case err != nil || x.State != risefall.Down.String() || x.Spared:
+				case x.Checks == risefall.Up.String():
 					held[at.Addr()] = append(held[at.Addr()], at.Port())
 				default:
 					out[at.Addr()] = append(out[at.Addr()], at.Port())

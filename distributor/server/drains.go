@@ -18,7 +18,6 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains"
 	"github.com/drover-lb/drover/api/routes"
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
@@ -80,7 +79,7 @@ func addressName(s *distconf.Server) string {
 }
 
 // nameByAddress gives the servers that a request selects by their address the result of addressName.
-func nameByAddress(pools []balance.Status, f *distconf.File, target string) {
+func nameByAddress(pools []admin.BalanceStatus, f *distconf.File, target string) {
 	names := map[[2]string]string{}
 	for i := range f.Pools {
 		for _, x := range f.Pools[i].Servers {
@@ -203,12 +202,12 @@ func (s *site) DrainProgress(ctx context.Context, t admin.DrainTarget) (*admin.D
 }
 
 // checkPool returns an error if a request names a pool that does not exist, or is outside the scope of u. u may be nil.
-func checkPool(u *access.User, pools []balance.Status, name string) error {
+func checkPool(u *access.User, pools []admin.BalanceStatus, name string) error {
 	switch {
 	case name == "":
 	case u != nil && !u.CoversPool(name):
 		return routes.Forbid(u, "drain or undrain in the pool %s", name)
-	case !slices.ContainsFunc(pools, func(p balance.Status) bool { return p.Name == name }):
+	case !slices.ContainsFunc(pools, func(p admin.BalanceStatus) bool { return p.Name == name }):
 		return admin.Refuse(http.StatusNotFound, "pool %q does not exist (drover service list shows the pools)", name)
 	}
 	return nil
@@ -219,7 +218,7 @@ func forbidPool(u *access.User, pool string) error {
 }
 
 // selectServers returns the servers of a request, or an error if there are none.
-func selectServers(u *access.User, pools []balance.Status, t admin.DrainTarget) (drainList, error) {
+func selectServers(u *access.User, pools []admin.BalanceStatus, t admin.DrainTarget) (drainList, error) {
 	if err := checkPool(u, pools, t.Service); err != nil {
 		return nil, err
 	}
@@ -326,7 +325,7 @@ func setDeadline(d *api.PoolDrain, q *admin.Drain) (changed bool) {
 }
 
 // findServers returns the pools and names of the servers that a request selects by name, address, or address and port.
-func findServers(pools []balance.Status, q admin.DrainTarget) (out drainList) {
+func findServers(pools []admin.BalanceStatus, q admin.DrainTarget) (out drainList) {
 	add := func(pool, name, address string) {
 		at, err := distconf.ParseEndpoint(address)
 		switch {
@@ -360,7 +359,7 @@ func findServers(pools []balance.Status, q admin.DrainTarget) (out drainList) {
 }
 
 // listingsOf returns the real servers of all pools, except for those behind host names.
-func listingsOf(pools []balance.Status) (out []drains.Listing) {
+func listingsOf(pools []admin.BalanceStatus) (out []drains.Listing) {
 	for _, p := range pools {
 		for i := range p.Servers {
 			x := &p.Servers[i]
@@ -374,7 +373,7 @@ func listingsOf(pools []balance.Status) (out []drains.Listing) {
 }
 
 // checkCapacity rejects drains that leave fewer than min_servers servers in service, and warns in out about pools without any.
-func checkCapacity(pools []balance.Status, before, after drainList, allowOutage bool, out *admin.Changed) error {
+func checkCapacity(pools []admin.BalanceStatus, before, after drainList, allowOutage bool, out *admin.Changed) error {
 	for _, p := range pools {
 		was, left := 0, 0
 		for i := range p.Servers {

@@ -5,20 +5,19 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestDrainFindsHostByAddress(t *testing.T) {
-	pool := func(name string, servers ...[2]string) balance.Status {
-		p := balance.Status{Name: name}
+	pool := func(name string, servers ...[2]string) admin.BalanceStatus {
+		p := admin.BalanceStatus{Name: name}
 		p.Servers = slices.Grow(p.Servers, len(servers))[:len(servers)]
 		for i, s := range servers {
 			p.Servers[i].Name, p.Servers[i].Address = s[0], s[1]
 		}
 		return p
 	}
-	pools := []balance.Status{
+	pools := []admin.BalanceStatus{
 		pool("a", [2]string{"web1", "10.0.0.1:80"}, [2]string{"10.0.0.1:81", "10.0.0.1:81"}),
 		pool("b", [2]string{"10.0.0.1:443", "10.0.0.1:443"}, [2]string{"10.0.0.2:443", "10.0.0.2:443"}),
 	}

@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // publishState updates the warnings, and adds events for the real servers whose state has changed.
@@ -30,7 +30,7 @@ func (s *site) publishState() {
 }
 
 // eventOf returns the event for a change of a server's state. before is "" for a new server. The text lacks its subject.
-func eventOf(x *balance.ServerStatus, before, now string) (api.Event, bool) {
+func eventOf(x *admin.BalanceServerStatus, before, now string) (api.Event, bool) {
 	switch {
 	case before == now:
 	case now == "down":

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/drover-lb/drover/api/healthcheck"
+	prober "github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/health"
-	prober "github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/distributor/proxyproto"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/unixsocket"
@@ -29,9 +29,9 @@ func probe(ctx context.Context, server netip.AddrPort, c *distconf.Check) error 
 	check.Path, check.Bind = spec.PathRIP, c.Bind
 	if c.Socket != "" {
 		p := prober.Prober{Greeter: probers[c.SendProxy].Greeter, Socket: c.Socket}
-		_, err := p.Probe(ctx, health.Target{Check: check}, 0)
+		_, err := p.Probe(ctx, healthcheck.Target{Check: check}, 0)
 		return unixsocket.Explain(c.Socket, err)
 	}
-	_, err := probers[c.SendProxy].Probe(ctx, health.Target{Check: check, Place: spec.Place{To: server}}, 0)
+	_, err := probers[c.SendProxy].Probe(ctx, healthcheck.Target{Check: check, Place: spec.Place{To: server}}, 0)
 	return err
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/distributor/accesslog"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -53,34 +53,34 @@ var (
 type serverMetric struct {
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType
-	value func(*balance.ServerStatus) float64
+	value func(*admin.BalanceServerStatus) float64
 }
 
-func ofServer(name, help string, kind prometheus.ValueType, value func(*balance.ServerStatus) float64) serverMetric {
+func ofServer(name, help string, kind prometheus.ValueType, value func(*admin.BalanceServerStatus) float64) serverMetric {
 	return serverMetric{describe("server_"+name, help, "pool", "server"), kind, value}
 }
 
 var serverMetrics = []serverMetric{
 	ofServer("up", "1 if a real server is neither down nor ejected, whatever its weight; also if it only has another role.",
 		prometheus.GaugeValue,
-		func(s *balance.ServerStatus) float64 {
+		func(s *admin.BalanceServerStatus) float64 {
 			if s.State == "up" || s.State == "off" && s.Reason == "" || s.OtherRole {
 				return 1
 			}
 			return 0
 		}),
 	ofServer("weight", "Weight of a real server; 0 while it is drained.", prometheus.GaugeValue,
-		func(s *balance.ServerStatus) float64 { return float64(s.Weight) }),
+		func(s *admin.BalanceServerStatus) float64 { return float64(s.Weight) }),
 	ofServer("active", "Requests and connections in progress at a real server.", prometheus.GaugeValue,
-		func(s *balance.ServerStatus) float64 { return float64(s.Active) }),
+		func(s *admin.BalanceServerStatus) float64 { return float64(s.Active) }),
 	ofServer("requests_total", "Requests and connections that a real server has completed or failed.", prometheus.CounterValue,
-		func(s *balance.ServerStatus) float64 { return float64(s.Requests) }),
+		func(s *admin.BalanceServerStatus) float64 { return float64(s.Requests) }),
 	ofServer("failures_total", "Requests and connections that a real server has failed.", prometheus.CounterValue,
-		func(s *balance.ServerStatus) float64 { return float64(s.Failures) }),
+		func(s *admin.BalanceServerStatus) float64 { return float64(s.Failures) }),
 	ofServer("sent_bytes_total", "Bytes sent to a real server, counted when a request or connection ends.", prometheus.CounterValue,
-		func(s *balance.ServerStatus) float64 { return float64(s.Sent) }),
+		func(s *admin.BalanceServerStatus) float64 { return float64(s.Sent) }),
 	ofServer("received_bytes_total", "Bytes received from a real server, counted when a request or connection ends.", prometheus.CounterValue,
-		func(s *balance.ServerStatus) float64 { return float64(s.Received) }),
+		func(s *admin.BalanceServerStatus) float64 { return float64(s.Received) }),
 }
 
 // Describe implements [prometheus.Collector].

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/resolve"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -75,7 +75,7 @@ func (s *site) lastLapses() map[[2]string]time.Time {
 // workingAddresses returns the addresses of missing names in f that have had no lapse since their last successful lookup. Those that the
 // resolver has given up only stay in a pool that checks them and depends on them.
 func workingAddresses(
-	f *distconf.File, pools []balance.Status, lapses map[[2]string]time.Time, known map[string]resolve.Result,
+	f *distconf.File, pools []admin.BalanceStatus, lapses map[[2]string]time.Time, known map[string]resolve.Result,
 ) map[poolAddress]bool {
 	out := map[poolAddress]bool{}
 	for i := range f.Pools {
@@ -95,7 +95,7 @@ func workingAddresses(
 }
 
 // hasResolvedServer reports whether a pool has a regular server that is not down, and whose address is not in doubt.
-func hasResolvedServer(p *distconf.Pool, status *balance.Status, known map[string]resolve.Result) bool {
+func hasResolvedServer(p *distconf.Pool, status *admin.BalanceStatus, known map[string]resolve.Result) bool {
 	down := map[string]bool{}
 	for i := range status.Servers {
 		down[status.Servers[i].Name] = status.Servers[i].State == "down"

@@ -17,7 +17,7 @@ import (
 var firstAddress, secondAddress = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 
 // resolvedPool returns a configuration in which app.test. has the addresses, and the status of its pool.
-func resolvedPool(t *testing.T, others string, addresses ...netip.Addr) (*distconf.File, []balance.Status) {
+func resolvedPool(t *testing.T, others string, addresses ...netip.Addr) (*distconf.File, []admin.BalanceStatus) {
 	t.Helper()
 	f, err := distconf.Parse("", []byte("{listeners: [{address: 127.0.0.1, port: 80}], routes: [{pool: a}],"+
 		"pools: [{name: a, port: 80, real_servers: [App.test., "+others+"]}]}"))
@@ -25,7 +25,7 @@ func resolvedPool(t *testing.T, others string, addresses ...netip.Addr) (*distco
 		t.Fatal(err)
 	}
 	f = f.WithAddresses(func(string) ([]netip.Addr, string) { return addresses, "" })
-	return f, []balance.Status{balance.New(&f.Pools[0], nil).Status(0)}
+	return f, []admin.BalanceStatus{balance.New(&f.Pools[0], nil).Status(0)}
 }
 
 func TestPoolRetainsWorkingAddresses(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // rateTime is the period over which a rate is measured. It limits how often rates change, because each announcement goes to all nodes of
@@ -69,7 +69,7 @@ func twoDigits(f float64) float64 {
 }
 
 // poolStates summarises the pools for the directors.
-func poolStates(pools []balance.Status, recent *rates, unused []string) (out []gossip.PoolState) {
+func poolStates(pools []admin.BalanceStatus, recent *rates, unused []string) (out []gossip.PoolState) {
 	for _, p := range pools {
 		x := verdict.PoolState(&p)
 		x.Unused = slices.Contains(unused, p.Name)

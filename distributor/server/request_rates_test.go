@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestRates(t *testing.T) {
@@ -44,7 +44,7 @@ func TestPoolIsFailingWithMostly5xx(t *testing.T) {
 		pool.Classes[5] += c.errors
 		now = now.Add(rateTime)
 		r.at(now, func() []stats.Totals { return []stats.Totals{pool} })
-		if got := poolStates([]balance.Status{{Name: "shop"}}, &r, nil)[0].Failing; got != c.want {
+		if got := poolStates([]admin.BalanceStatus{{Name: "shop"}}, &r, nil)[0].Failing; got != c.want {
 			t.Errorf("period %d: got %t", i, got)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains"
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/health/panicmode"
 	"github.com/drover-lb/drover/internal/problem"
@@ -19,7 +19,7 @@ func hasReserves(p distconf.Pool) bool {
 }
 
 // neededReserves applies the floor to the pools of f. A server that pools lacks is new, and counts as up.
-func neededReserves(f *distconf.File, pools []balance.Status) reserves {
+func neededReserves(f *distconf.File, pools []admin.BalanceStatus) reserves {
 	unfit := make(map[[2]string]bool)
 	ejected := make(map[[2]string]bool)
 	for _, p := range pools {

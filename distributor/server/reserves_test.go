@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestReserves(t *testing.T) {
 	for servers, want := range map[string]string{"mss": "0", "sss": "012", "Mss": "012", "Sss": "12", "dss": "12", "bss": "0", "Bss": "012",
 		"mmhh": "01", "mhhh": "0123", "mhHM": "013", "hss": "0", "lm": "1", "ls": "01"} {
-		f, status := &distconf.File{Pools: []distconf.Pool{{Name: "web", Port: 80}}}, []balance.Status{{Name: "web"}}
+		f, status := &distconf.File{Pools: []distconf.Pool{{Name: "web", Port: 80}}}, []admin.BalanceStatus{{Name: "web"}}
 		var members []distconf.Member
 		for i, letter := range servers {
 			m := distconf.Member{Name: fmt.Sprint(i), Pool: "web", Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Weight: 1}
@@ -33,7 +33,7 @@ func TestReserves(t *testing.T) {
 			}
 			members = append(members, m)
 			if unicode.IsUpper(letter) {
-				status[0].Servers = append(status[0].Servers, balance.ServerStatus{Name: m.Name, Reason: "its check failed"})
+				status[0].Servers = append(status[0].Servers, admin.BalanceServerStatus{Name: m.Name, Reason: "its check failed"})
 			}
 		}
 		f = f.WithMembers(members)

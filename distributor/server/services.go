@@ -8,11 +8,10 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains"
+	"github.com/drover-lb/drover/api/drains/drain"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/verdict"
-	"github.com/drover-lb/drover/controller/drain"
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
@@ -26,7 +25,7 @@ func (s *site) Services(context.Context) (*api.Services, error) {
 }
 
 // Checks implements [routes.Balancer].
-func (s *site) Checks(context.Context) ([]health.Report, error) {
+func (s *site) Checks(context.Context) ([]healthcheck.Report, error) {
 	return s.reporter.checkReports(), nil
 }
 
@@ -58,7 +57,7 @@ func (x *reporter) services() api.Services {
 			d := api.Server{Name: name, Server: "-", Listed: true, Forward: "proxy", State: api.Out}
 			d.Reasons = []api.Reason{{Source: "dns", Text: "its name has no address: " + p.Unresolved[name]}}
 			if drain := v.drains.of(p.Name, name); drain != nil {
-				d.Drain = progressOf(drain, new(balance.ServerStatus))
+				d.Drain = progressOf(drain, new(admin.BalanceServerStatus))
 			}
 			s.Servers = append(s.Servers, d)
 		}
@@ -74,10 +73,10 @@ func (x *reporter) services() api.Services {
 	return out
 }
 
-func poolReasons(p *balance.Status, state string, failClosed bool) (out []api.Reason) {
+func poolReasons(p *admin.BalanceStatus, state string, failClosed bool) (out []api.Reason) {
 	if state == api.Out {
 		text := "no real server is in service"
-		if !failClosed && slices.ContainsFunc(p.Servers, func(s balance.ServerStatus) bool { return s.Weight > 0 }) {
+		if !failClosed && slices.ContainsFunc(p.Servers, func(s admin.BalanceServerStatus) bool { return s.Weight > 0 }) {
 			text += "; those that failed last are still tried"
 		}
 		out = append(out, api.Reason{Source: "distributor", Text: text})
@@ -89,7 +88,7 @@ func poolReasons(p *balance.Status, state string, failClosed bool) (out []api.Re
 }
 
 // serverOf converts the state of a real server. drain may be nil.
-func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Result) api.Server {
+func serverOf(x *admin.BalanceServerStatus, drain *api.PoolDrain, results []check.Result) api.Server {
 	d := api.Server{
 		Name: x.Name, Server: x.Address, Listed: true, Forward: "proxy", Weight: uint32(x.Weight), State: api.In, Since: &x.Since,
 		Counts:  api.Counts{Active: uint64(x.Active)},
@@ -120,13 +119,13 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 		d.State = api.Out
 	}
 	if r := decisive(results); r != nil && !r.Began.IsZero() {
-		d.LastCheck = &health.LastCheck{Type: string(r.Check.Kind), When: r.Began, Took: r.Took.Seconds(), Error: r.Track.Reason}
+		d.LastCheck = &healthcheck.LastCheck{Type: string(r.Check.Kind), When: r.Began, Took: r.Took.Seconds(), Error: r.Track.Reason}
 	}
 	return d
 }
 
 // progressOf returns the state of a drain by the rules of a director.
-func progressOf(d *api.PoolDrain, x *balance.ServerStatus) *api.Drain {
+func progressOf(d *api.PoolDrain, x *admin.BalanceServerStatus) *api.Drain {
 	active := x.Active
 	if !x.SessionsUntil.IsZero() {
 		active++
@@ -156,14 +155,14 @@ func decisive(results []check.Result) *check.Result {
 }
 
 // checkReports returns the results of the health checks in the form of a director.
-func (x *reporter) checkReports() []health.Report {
-	out, results := []health.Report{}, x.checks.Results()
+func (x *reporter) checkReports() []healthcheck.Report {
+	out, results := []healthcheck.Report{}, x.checks.Results()
 	for _, p := range x.pools() {
-		report := health.Report{Service: "pool " + p.Name, Name: p.Name}
+		report := healthcheck.Report{Service: "pool " + p.Name, Name: p.Name}
 		for i := range p.Servers {
 			s := &p.Servers[i]
 			if r := decisive(results[[2]string{p.Name, s.Name}]); r != nil {
-				report.Servers = append(report.Servers, health.ServerReport{
+				report.Servers = append(report.Servers, healthcheck.ServerReport{
 					Server: s.Address, Name: s.Name, State: r.Track.State.String(), Weight: uint32(s.Weight), Since: r.Track.Since, Reason: s.Reason,
 				})
 			}

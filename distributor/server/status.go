@@ -10,12 +10,12 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/server/upgrade"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/health/outcome"
@@ -50,7 +50,7 @@ func (x *reporter) previous() []upgrade.Report {
 }
 
 // pools returns the state of the pools with their checks and drains. Connections of replaced processes count as active.
-func (x *reporter) pools() []balance.Status {
+func (x *reporter) pools() []admin.BalanceStatus {
 	out, results, drains, previous := x.proxy.Pools(), x.checks.Results(), x.view.Load().drains, x.previous()
 	for _, pool := range out {
 		for i := range pool.Servers {

@@ -20,7 +20,7 @@ var mechanisms = []struct {
 }{
 	{`\.RouteGet|\.MultiPath\b`, "internal/host/hostaddr", nil},
 	{`\.AddrList\(|\.InterfaceAddrs\b|\.Addrs\(\)`, "internal/host/hostaddr",
-		[]string{"realserver/kernel", "lab/topology", "controller/health/probe/dropped.go"}},
+		[]string{"realserver/kernel", "lab/topology", "api/healthcheck/probe/dropped.go"}},
 	{`\.LinkSubscribe`, "internal/host/linkwatch", nil},
 	{`\.LinkList\b`, "internal/host/linkwatch", []string{"lab"}},
 	{`/net/udp`, "internal/host/udpsockets", nil},

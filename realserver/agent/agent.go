@@ -11,7 +11,9 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/apisocket"
+	"github.com/drover-lb/drover/api/sysctls"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -110,7 +112,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	defer stopHelpers()
 	helpers.Go(func() { k.Watch(helpersCtx, o.Log, settings...) })
 	helpers.Go(func() { tunnels.MeasurePaths(helpersCtx, o.Log) })
-	current := atomic.Pointer[realserver.Config]{}
+	current := atomic.Pointer[agentconf.Config]{}
 	current.Store(cfg)
 	helpers.Go(apisocket.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
 	drain := sync.OnceFunc(func() { m.announceAndDrain(helpersCtx, current.Load(), a, o.Log) })
@@ -170,7 +172,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 }
 
 // prioritiseVoter keeps a busy host from delaying the votes of its agent.
-func prioritiseVoter(cfg *realserver.Config, log *slog.Logger) {
+func prioritiseVoter(cfg *agentconf.Config, log *slog.Logger) {
 	if _, votes := cfg.Cluster.Voter(cfg.Cluster.Name); votes { // otherwise the services of this host take precedence
 		process.LockProgram(log)
 		if err := process.RaisePriority(); err != nil {
@@ -182,7 +184,7 @@ func prioritiseVoter(cfg *realserver.Config, log *slog.Logger) {
 // settingPaths returns the files of the kernel settings that the agent maintains.
 func settingPaths() ([]string, error) {
 	var settings []string
-	for _, row := range realserver.Settings {
+	for _, row := range sysctls.OfRealServer {
 		path, err := sysctl.Path(row.Key)
 		if err != nil {
 			return nil, err
@@ -224,7 +226,7 @@ func closeWhenReady(ctx context.Context, ready chan<- struct{}, a *realserver.Ag
 }
 
 // reload applies the file after a change. If it is invalid, the old configuration stays in force.
-func reload(a *realserver.Agent, current *atomic.Pointer[realserver.Config], changed func(), o Options, why string) (err error) {
+func reload(a *realserver.Agent, current *atomic.Pointer[agentconf.Config], changed func(), o Options, why string) (err error) {
 	defer func() {
 		if err != nil {
 			o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
@@ -253,7 +255,7 @@ func reload(a *realserver.Agent, current *atomic.Pointer[realserver.Config], cha
 }
 
 // sameCluster reports whether two files are for the same node of the same cluster.
-func sameCluster(a, b *realserver.Config) bool {
+func sameCluster(a, b *agentconf.Config) bool {
 	if a.Cluster == nil || b.Cluster == nil {
 		return a.Cluster == b.Cluster
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/doctor/examiner"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -50,12 +51,12 @@ type member struct {
 	heartbeats    atomic.Bool                       // services are being checked, which includes sending heartbeats
 	load          atomic.Pointer[int64]             // in thousandths; nil if unknown
 	secondAddress atomic.Pointer[netip.Addr]        // see second
-	config        atomic.Pointer[realserver.Config] // for previews
+	config        atomic.Pointer[agentconf.Config]  // for previews
 	// loadWatch and serviceWatch signal that the load to measure, or the services to check, may have changed; capacity 1.
 	loadWatch, serviceWatch chan struct{}
 	tickets                 *keyshare.Member
-	ticketConfig            *keyfile.Config // of the web server that receives keys; used only by the goroutine of follow
-	unread                  string          // see keyfile.New
+	ticketConfig            *agentconf.TicketsConfig // of the web server that receives keys; used only by the goroutine of follow
+	unread                  string                   // see keyfile.New
 	splice                  *splice.Agent
 	memory                  *vipMemory    // nil without a pool or a data directory
 	tunnelSources           tunnelSources // used only by the goroutine of follow
@@ -73,7 +74,7 @@ const (
 
 // drain makes the directors stop sending new connections, and waits until the existing ones have
 // ended, at most for the configured time.
-func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.Addr) {
+func (m *member) drain(ctx context.Context, c *agentconf.Config, vips []netip.Addr) {
 	if c.Pool == "" || c.Drain == 0 {
 		return
 	}
@@ -137,7 +138,7 @@ func (m *member) drained() bool {
 	return true
 }
 
-func newMember(o *clusterconf.Options, cfg *realserver.Config, log *slog.Logger) (*member, error) {
+func newMember(o *clusterconf.Options, cfg *agentconf.Config, log *slog.Logger) (*member, error) {
 	if err := o.DetectAddress(); err != nil {
 		return nil, err
 	}
@@ -165,7 +166,7 @@ func newMember(o *clusterconf.Options, cfg *realserver.Config, log *slog.Logger)
 }
 
 // run runs the member until ctx ends.
-func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *realserver.Config) error {
+func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *agentconf.Config) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.node.Run(ctx) })
 	if m.keeper != nil {
@@ -221,7 +222,7 @@ func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *reals
 
 // adoptVIPs keeps the VIPs that a member of a pool had before its restart or reboot, and announces them from the first moment
 // in the cluster: directors would end the connections to a member without them. It must be called before run.
-func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *realserver.Config) error {
+func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *agentconf.Config) error {
 	if !c.Learn {
 		return nil
 	}
@@ -241,13 +242,13 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *realserv
 }
 
 // follow receives the VIPs of the pool from the directors, and reports their state on this host.
-func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *realserver.Config) {
+func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *agentconf.Config) {
 	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	learned := a.VIPs() // the adopted ones
 	localDirector := "" // the director on this host
 	before := cfg()
-	var last realserver.Config // as passed to the agent
+	var last agentconf.Config // as passed to the agent
 	for {
 		c := cfg()
 		m.config.Store(c)
@@ -303,7 +304,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 }
 
 // serveTickets passes session ticket keys to the web server in the configuration.
-func (m *member) serveTickets(c *realserver.Config) {
+func (m *member) serveTickets(c *agentconf.Config) {
 	if reflect.DeepEqual(c.Tickets, m.ticketConfig) {
 		return
 	}
@@ -343,11 +344,11 @@ func (m *member) poolVIPs(pools ...string) (vips []netip.Addr, ok bool) {
 	}
 	slices.SortFunc(vips, netip.Addr.Compare)
 	vips = slices.Compact(vips)
-	return vips[:min(len(vips), realserver.MaxVIPs)], ok
+	return vips[:min(len(vips), agentconf.MaxVIPs)], ok
 }
 
 // publish announces the state of the VIPs on this host.
-func (m *member) publish(c *realserver.Config, st realserver.Status) {
+func (m *member) publish(c *agentconf.Config, st realserver.Status) {
 	record, unreported := agentRecord(m, c, st).Fit()
 	if before := m.unreported.Swap(int64(unreported)); unreported > 0 && before == 0 {
 		m.log.Error("too many VIPs to report to the directors; this host does not join the pools of the last ones", "vips", len(st.VIPs),

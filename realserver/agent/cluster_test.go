@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -70,7 +71,7 @@ func TestPublish(t *testing.T) {
 		n, _ := gossiptest.Join(t, &net, "r1", cluster.RealServer)
 		m := &member{log: slog.New(slog.DiscardHandler), node: n}
 		a := netip.MustParseAddr
-		m.publish(&realserver.Config{Pool: "web", Address: a("10.0.0.11"), Weight: 7}, realserver.Status{VIPs: []realserver.VIPStatus{
+		m.publish(&agentconf.Config{Pool: "web", Address: a("10.0.0.11"), Weight: 7}, realserver.Status{VIPs: []realserver.VIPStatus{
 			{Address: a("192.0.2.1"), Bound: true, Phase: realserver.Silent},
 			{Address: a("192.0.2.2"), Bound: true, Phase: realserver.Unproven, Reason: "no rights"},
 			{Address: a("192.0.2.3"), Bound: false, Phase: realserver.Silent, Reason: "gone"},
@@ -91,7 +92,7 @@ func TestPublish(t *testing.T) {
 		if got.Pool != "web" || got.Address != a("10.0.0.11") || got.Weight != 7 || ready != "192.0.2.1 true , 192.0.2.2 true no rights, 192.0.2.3 false gone, 192.0.2.4 false new, " {
 			t.Errorf("published %+v", got)
 		}
-		m.publish(&realserver.Config{}, realserver.Status{})
+		m.publish(&agentconf.Config{}, realserver.Status{})
 		if list := n.Records(); string(list[0].Value) != `{"address":"","weight":0,"vips":[]}` {
 			t.Errorf("published %s", list[0].Value)
 		}

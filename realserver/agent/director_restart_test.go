@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // gossipTime is long enough for every announcement to arrive.
@@ -39,7 +39,7 @@ func TestWithdrawnTunnelSourceStaysForAWhile(t *testing.T) {
 		ip := netip.MustParseAddr
 		expect := func(when, want string) {
 			t.Helper()
-			all, _ := m.tunnels(&realserver.Config{Pool: "web", Address: ip("fd00::11")})
+			all, _ := m.tunnels(&agentconf.Config{Pool: "web", Address: ip("fd00::11")})
 			if got := fmt.Sprint(all.List[0].Directors, all.MTU); got != want {
 				t.Errorf("%s: got %s, want %s", when, got, want)
 			}

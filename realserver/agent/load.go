@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/load"
 )
 
@@ -17,12 +17,12 @@ const maxLoad = 1_000_000
 
 // watchLoad measures the load of this host and reports it to the directors, as long as one of them requests it and the file specifies
 // a source. If heartbeats are already sent for the services of the host, they include the load at no extra cost.
-func (m *member) watchLoad(ctx context.Context, cfg func() *realserver.Config) {
+func (m *member) watchLoad(ctx context.Context, cfg func() *agentconf.Config) {
 	timer := time.NewTimer(time.Hour)
 	timer.Stop()
 	defer timer.Stop()
 	var meter *load.Meter
-	var by *load.Config // of meter
+	var by *agentconf.LoadConfig // of meter
 	stop := func() {
 		if meter != nil {
 			meter.Close()
@@ -84,7 +84,7 @@ func (m *member) watchLoad(ctx context.Context, cfg func() *realserver.Config) {
 }
 
 // loadInterval is how often the load is measured and reported: in a large cluster, no more often than heartbeats.
-func (m *member) loadInterval(c *load.Config) time.Duration {
+func (m *member) loadInterval(c *agentconf.LoadConfig) time.Duration {
 	return max(c.Interval, gossip.HeartbeatInterval(m.node.Size()))
 }
 

@@ -11,14 +11,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/realserver"
-	"github.com/drover-lb/drover/realserver/load"
 )
 
 // Loads are reported only while a director requests those of the pool. Heartbeats are also sent only then, unless services need them.
@@ -46,13 +45,13 @@ func TestWatchLoad(t *testing.T) {
 			time.Sleep(10 * time.Second) // the gossip settles
 		}
 		m := &member{log: slog.New(slog.DiscardHandler), node: n, changed: make(chan struct{}, 1), loadWatch: make(chan struct{}, 1)}
-		var cfg atomic.Pointer[realserver.Config]
-		set := func(l *load.Config) {
-			cfg.Store(&realserver.Config{Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Load: l, Cluster: &clusterconf.Options{
+		var cfg atomic.Pointer[agentconf.Config]
+		set := func(l *agentconf.LoadConfig) {
+			cfg.Store(&agentconf.Config{Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Load: l, Cluster: &clusterconf.Options{
 				Voters: []clusterconf.Voter{{Name: "d1", Address: d.Address(), Director: true}}}})
 			m.loadWatch <- struct{}{}
 		}
-		set(&load.Config{Source: load.RunQueue, Interval: time.Second, Timeout: time.Second, Full: 1})
+		set(&agentconf.LoadConfig{Source: agentconf.LoadRunQueue, Interval: time.Second, Timeout: time.Second, Full: 1})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() {
@@ -80,7 +79,7 @@ func TestWatchLoad(t *testing.T) {
 			t.Error("those heartbeats have no load")
 		}
 		m.heartbeats.Store(false)
-		set(&load.Config{Source: load.HTTP, URL: "http://127.0.0.1:1/", Interval: 2 * time.Second, Timeout: time.Second, Full: 1})
+		set(&agentconf.LoadConfig{Source: agentconf.LoadHTTP, URL: "http://127.0.0.1:1/", Interval: 2 * time.Second, Timeout: time.Second, Full: 1})
 		in10s("it cannot be measured", 5, 0)
 		set(nil)
 		in10s("the file no longer has a source", 0, 0)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
-	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/listening"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // watchPorts reports the ports of lists on which this host does not listen, until ctx ends. Checks only cover the lowest one.
-func (m *member) watchPorts(ctx context.Context, cfg func() *realserver.Config) {
+func (m *member) watchPorts(ctx context.Context, cfg func() *agentconf.Config) {
 	sockets, err := listening.OpenSockets()
 	if err != nil {
 		return // watchServices logs it

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/api/doctor/hostwatch"
 	"github.com/drover-lb/drover/cluster"
@@ -28,7 +29,7 @@ func (m *member) report(topic string, problems ...problem.Problem) {
 
 // reportReload reports the outcome of a reload: the error, or the keys of the new file that wait for a restart. initial was read at the
 // start. m is nil outside a cluster.
-func (m *member) reportReload(initial, now *realserver.Config, rejected error) {
+func (m *member) reportReload(initial, now *agentconf.Config, rejected error) {
 	if m == nil {
 		return
 	}
@@ -130,7 +131,7 @@ func servesDirectReturn(name string, a *api.Agent, n *cluster.Node) bool {
 }
 
 // watchHost reports the findings of the doctor for the VIPs of this host, and the problems of its membership, until ctx ends.
-func (m *member) watchHost(ctx context.Context, a *realserver.Agent, cfg func() *realserver.Config) {
+func (m *member) watchHost(ctx context.Context, a *realserver.Agent, cfg func() *agentconf.Config) {
 	var membership sync.WaitGroup
 	defer membership.Wait()
 	membership.Go(func() { m.watchMembership(ctx, func() api.Agent { return agentRecord(m, cfg(), a.Status()) }) })

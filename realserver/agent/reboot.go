@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/realserver"
@@ -21,7 +22,7 @@ const systemctlTimeout = 3 * time.Second
 var rebootTargets = []string{"reboot.target", "kexec.target", "soft-reboot.target"}
 
 // announceAndDrain drains this host, after it has announced a reboot that is in progress. m is nil without a cluster.
-func (m *member) announceAndDrain(ctx context.Context, cfg *realserver.Config, a *realserver.Agent, log *slog.Logger) {
+func (m *member) announceAndDrain(ctx context.Context, cfg *agentconf.Config, a *realserver.Agent, log *slog.Logger) {
 	if m != nil {
 		announceReboot(ctx, m.node, log)
 		m.drain(ctx, cfg, a.VIPs())

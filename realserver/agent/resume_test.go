@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -79,7 +80,7 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		var net clustertest.Network
 		d1, _ := gossiptest.Join(t, &net, "d1", cluster.Director)
 		seed := d1.Address().String()
-		c := &realserver.Config{Pool: "web", Learn: true, Address: netip.MustParseAddr("10.0.0.11"), Weight: 1, Device: realserver.Loopback, CheckInterval: time.Second}
+		c := &agentconf.Config{Pool: "web", Learn: true, Address: netip.MustParseAddr("10.0.0.11"), Weight: 1, Device: agentconf.Loopback, CheckInterval: time.Second}
 
 		before, stop := gossiptest.Join(t, &net, "r1", cluster.RealServer, seed)
 		(&member{log: slog.New(slog.DiscardHandler), node: before}).publish(c, realserver.Status{VIPs: []realserver.VIPStatus{{Address: vip, Bound: true, Phase: realserver.Silent}}})
@@ -136,7 +137,7 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, seed)
-		running.Go(func() { m.follow(ctx, a, func() *realserver.Config { return c }) })
+		running.Go(func() { m.follow(ctx, a, func() *agentconf.Config { return c }) })
 		running.Go(func() {
 			if err := a.Run(ctx); err != nil {
 				t.Error(err)

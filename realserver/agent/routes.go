@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -16,7 +17,7 @@ import (
 )
 
 // handler serves the requests on the agent's socket. m is nil outside a cluster.
-func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http.Handler {
+func handler(m *member, a *realserver.Agent, cfg func() *agentconf.Config) http.Handler {
 	started, initial := time.Now(), cfg()
 	status := func(context.Context) (api.RealServer, error) {
 		c, st := cfg(), a.Status()
@@ -36,8 +37,8 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 		st, err := status(ctx)
 		return new(verdict.OfRealServer(&st)), err
 	}
-	tunnels := func(context.Context) (realserver.Tunnels, error) {
-		return *cmp.Or(a.Status().Tunnels, &realserver.Tunnels{}), nil
+	tunnels := func(context.Context) (agentconf.Tunnels, error) {
+		return *cmp.Or(a.Status().Tunnels, &agentconf.Tunnels{}), nil
 	}
 	table := routes.Table{
 		routes.Status("Get the state of the agent and its VIPs", status),

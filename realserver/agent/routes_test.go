@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/routes/routestest"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -23,7 +24,7 @@ import (
 func TestOpenAPI(t *testing.T) { synctest.Test(t, testOpenAPI) }
 
 func testOpenAPI(t *testing.T) {
-	c := &realserver.Config{Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Weight: 1, Device: realserver.Loopback,
+	c := &agentconf.Config{Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Weight: 1, Device: agentconf.Loopback,
 		CheckInterval: time.Second, Cluster: &clusterconf.Options{Name: "r1"}}
 	h := new(silentHost)
 	a, err := realserver.New(realserver.Options{Kernel: h, Sysctls: h, Prover: h, State: filepath.Join(t.TempDir(), "state.json")}, c)
@@ -32,7 +33,7 @@ func testOpenAPI(t *testing.T) {
 	}
 	node, _ := gossiptest.Join(t, new(clustertest.Network), "r1", cluster.RealServer)
 	m := &member{log: slog.New(slog.DiscardHandler), node: node}
-	api := routestest.New(t, handler(m, a, func() *realserver.Config { return c }), "../../docs/openapi/realserver.json")
+	api := routestest.New(t, handler(m, a, func() *agentconf.Config { return c }), "../../docs/openapi/realserver.json")
 	if got := api.Send("GET /v1/status", "", http.StatusOK); !strings.Contains(got, "10.0.0.11") {
 		t.Errorf("the status lacks the address: %s", got)
 	}

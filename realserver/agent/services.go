@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/listening"
 )
 
@@ -22,7 +22,7 @@ const checkInterval = gossip.HeartbeatStep
 
 // watchServices checks the services of the pool on this host, and reports changes to the directors immediately.
 // In between, it sends heartbeats, which only services with health checks need.
-func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Config) {
+func (m *member) watchServices(ctx context.Context, cfg func() *agentconf.Config) {
 	ticker := time.NewTicker(checkInterval)
 	ticker.Stop() // until a director announces a service
 	sockets, err := listening.OpenSockets()
@@ -115,7 +115,7 @@ func (m *member) logDown(old *map[string]string, reasons map[string]string) {
 }
 
 // sendHeartbeat sends a heartbeat with the services that are down to each director. every is the time until the next one; 0 for the last.
-func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
+func (m *member) sendHeartbeat(c *agentconf.Config, every time.Duration) {
 	b := gossip.Heartbeat{Address: c.Address, EveryMS: every.Milliseconds(), Last: every == 0, Load: m.load.Load(), SecondAddress: m.second()}
 	b.Gossip, b.Sent = m.node.Address(), time.Now().UnixMicro()
 	if down := m.down.Load(); down != nil {

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // An agent whose pool is no longer used by a service sends a last heartbeat, so that directors do not consider its host down.
@@ -37,12 +37,12 @@ func TestLastHeartbeat(t *testing.T) {
 		}
 		d, _ := gossiptest.JoinWith(t, &net, "d1", cluster.Director, func(n *cluster.Node) { n.Handle(gossip.KindHeartbeat, receive) }, n.Address().String())
 		m := &member{log: slog.New(slog.DiscardHandler), node: n, changed: make(chan struct{}, 1), serviceWatch: make(chan struct{}, 1)}
-		cfg := &realserver.Config{Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Cluster: &clusterconf.Options{
+		cfg := &agentconf.Config{Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Cluster: &clusterconf.Options{
 			Voters: []clusterconf.Voter{{Name: "d1", Address: d.Address(), Director: true}}}}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() {
-			m.watchServices(ctx, func() *realserver.Config { return cfg })
+			m.watchServices(ctx, func() *agentconf.Config { return cfg })
 			close(done)
 		}()
 		for _, x := range []struct {

@@ -8,17 +8,17 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/realserver"
 )
 
 // agentRecord returns the state of an agent as announced to directors. m is nil outside a cluster.
-func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agent {
+func agentRecord(m *member, c *agentconf.Config, st realserver.Status) api.Agent {
 	out := api.Agent{Pool: c.Pool, Pools: c.Pools, Address: c.Address, Weight: c.Weight, VIPs: []api.AgentVIP{}}
 	for _, x := range st.Repairs {
 		out.Repairs = append(out.Repairs, api.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
 	}
-	out.FittedMTU = gossip.FittedMTU(st.FittedMTU)
+	out.FittedMTU = st.FittedMTU
 	if m != nil {
 		out.SecondAddress = m.second()
 		if down := m.down.Load(); down != nil {

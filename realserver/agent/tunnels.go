@@ -9,18 +9,18 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/tunnel"
 )
 
 // tunnels returns the tunnels that this host must accept according to the directors. Like the VIPs, it includes those of all directors, so
-// that a device exists before a director sends its first packet. pending is the value for [realserver.Config].PendingTunnels.
-func (m *member) tunnels(c *realserver.Config) (_ *realserver.Tunnels, pending []netip.Addr) {
+// that a device exists before a director sends its first packet. pending is the value for [agentconf.Config].PendingTunnels.
+func (m *member) tunnels(c *agentconf.Config) (_ *agentconf.Tunnels, pending []netip.Addr) {
 	var announced []gossip.Tunnels
 	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if d.Tunnels == nil || !m.isDirector(r.Node) && r.State != cluster.Alive {
@@ -47,9 +47,9 @@ func (m *member) tunnels(c *realserver.Config) (_ *realserver.Tunnels, pending [
 	slices.SortFunc(pending, netip.Addr.Compare)
 	out := tunnelsOf(c, m.second(), announced)
 	var problems []problem.Problem
-	if slices.ContainsFunc(out.List, func(t realserver.Tunnel) bool { return len(t.Directors) == realserver.MaxDirectors }) {
+	if slices.ContainsFunc(out.List, func(t agentconf.Tunnel) bool { return len(t.Directors) == agentconf.MaxDirectors }) {
 		problems = append(problems, problem.TunnelSources.New(problem.Details{
-			Text: fmt.Sprintf("agents have reached their limit of %d tunnel sources, and reject further ones", realserver.MaxDirectors),
+			Text: fmt.Sprintf("agents have reached their limit of %d tunnel sources, and reject further ones", agentconf.MaxDirectors),
 			Fix:  "give the routes of each director to the servers one src"}))
 	}
 	m.report("tunnel-sources", problems...)
@@ -57,7 +57,7 @@ func (m *member) tunnels(c *realserver.Config) (_ *realserver.Tunnels, pending [
 }
 
 // tunnelsOf combines the announcements of directors with the file of a host. second is its address in the other family, if it has one.
-func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunnels) *realserver.Tunnels {
+func tunnelsOf(c *agentconf.Config, second netip.Addr, announced []gossip.Tunnels) *agentconf.Tunnels {
 	sources := directorAddresses(c) // in case a director takes over before its announcement arrives
 	mtu := 0
 	for _, t := range announced {
@@ -70,10 +70,10 @@ func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunne
 	if i := slices.IndexFunc(sources, netip.Addr.Is6); i >= 0 {
 		first6 = i
 	}
-	limit := func(list []netip.Addr) []netip.Addr { return list[:min(len(list), realserver.MaxDirectors)] }
+	limit := func(list []netip.Addr) []netip.Addr { return list[:min(len(list), agentconf.MaxDirectors)] }
 	sources = slices.Concat(limit(sources[:first6]), limit(sources[first6:]))
 	out := c.Tunnel.Of(c.VIPs, sources)
-	out.MTU = cmp.Or(c.Tunnel.MTU, mtu, realserver.DefaultTunnelMTU)
+	out.MTU = cmp.Or(c.Tunnel.MTU, mtu, agentconf.DefaultTunnelMTU)
 	var all []gossip.Tunnel
 	for _, t := range announced {
 		for _, pool := range c.AllPools() {
@@ -88,8 +88,8 @@ func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunne
 		if second.IsValid() {
 			outer4 = t.VIP.Is4()
 		}
-		out.List = append(out.List, realserver.Tunnel{
-			Encapsulation: realserver.Encapsulation{Type: t.Type, Port: t.Port, Checksum: t.Checksum},
+		out.List = append(out.List, agentconf.Tunnel{
+			Encapsulation: agentconf.Encapsulation{Type: t.Type, Port: t.Port, Checksum: t.Checksum},
 			VIP:           t.VIP,
 			Directors:     slices.DeleteFunc(slices.Clone(sources), func(a netip.Addr) bool { return a.Is4() != outer4 }),
 		})
@@ -98,7 +98,7 @@ func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunne
 }
 
 // directorAddresses returns the addresses of the directors in the file.
-func directorAddresses(c *realserver.Config) (out []netip.Addr) {
+func directorAddresses(c *agentconf.Config) (out []netip.Addr) {
 	if c.Cluster == nil {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (m *member) second() netip.Addr {
 }
 
 // findSecondAddress updates the result of second for the VIPs of the pool.
-func (m *member) findSecondAddress(c *realserver.Config, vips []netip.Addr) {
+func (m *member) findSecondAddress(c *agentconf.Config, vips []netip.Addr) {
 	a := c.SecondAddress
 	if !a.IsValid() && c.Learn && slices.ContainsFunc(vips, func(vip netip.Addr) bool { return vip.Is4() != c.Address.Is4() }) {
 		addrs, err := hostaddr.Details(nil)

@@ -11,8 +11,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/listening"
 )
 
@@ -24,7 +24,7 @@ func TestTunnelsOfDirectors(t *testing.T) {
 		{Sources: []netip.Addr{ip("10.0.0.5")}, MTU: 4000, Pools: pools},
 		{},
 	}
-	c := &realserver.Config{Pool: "web", Address: ip("10.0.1.11")}
+	c := &agentconf.Config{Pool: "web", Address: ip("10.0.1.11")}
 	for second, want := range map[netip.Addr]string{
 		{}:             "&{[{{gre 0 } 2001:db8::10 [10.0.0.5 10.0.0.6]}] 4000}",
 		ip("fd01::11"): "&{[{{gre 0 } 2001:db8::10 [fd00::6]}] 4000}",

@@ -16,10 +16,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/realserver"
 )
 
 const (
@@ -47,7 +47,7 @@ type vipOwner struct {
 	Peers []string `json:"peers"`
 }
 
-func ownerOf(c *realserver.Config) (vipOwner, error) {
+func ownerOf(c *agentconf.Config) (vipOwner, error) {
 	o := vipOwner{Name: c.Cluster.Name, Pools: slices.Sorted(slices.Values(c.AllPools())), Label: c.Cluster.Label}
 	for _, v := range c.Cluster.Voters {
 		if v.Name != o.Name {
@@ -87,7 +87,7 @@ func newVIPMemory(dir, node string, log *slog.Logger) *vipMemory {
 }
 
 // load returns the VIPs that were saved for the agent with this configuration; none after any failure.
-func (v *vipMemory) load(c *realserver.Config) savedVIPs {
+func (v *vipMemory) load(c *agentconf.Config) savedVIPs {
 	var saved savedVIPs
 	done := make(chan error, 1)
 	go func() { done <- v.read(c, &saved) }()
@@ -105,7 +105,7 @@ func (v *vipMemory) load(c *realserver.Config) savedVIPs {
 	return savedVIPs{}
 }
 
-func (v *vipMemory) read(c *realserver.Config, saved *savedVIPs) error {
+func (v *vipMemory) read(c *agentconf.Config, saved *savedVIPs) error {
 	f, err := os.Open(v.path)
 	if err != nil {
 		return err
@@ -123,8 +123,8 @@ func (v *vipMemory) read(c *realserver.Config, saved *savedVIPs) error {
 	invalid := func(a netip.Addr) bool {
 		return !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() || a.Is4In6() || a.Zone() != ""
 	}
-	if len(saved.VIPs) > realserver.MaxVIPs || slices.ContainsFunc(saved.VIPs, invalid) {
-		return fmt.Errorf("expected at most %d unicast addresses", realserver.MaxVIPs)
+	if len(saved.VIPs) > agentconf.MaxVIPs || slices.ContainsFunc(saved.VIPs, invalid) {
+		return fmt.Errorf("expected at most %d unicast addresses", agentconf.MaxVIPs)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (v *vipMemory) set(vips []netip.Addr, director bool) {
 }
 
 // run keeps the file current until ctx ends.
-func (v *vipMemory) run(ctx context.Context, cfg func() *realserver.Config) {
+func (v *vipMemory) run(ctx context.Context, cfg func() *agentconf.Config) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -168,7 +168,7 @@ func (v *vipMemory) run(ctx context.Context, cfg func() *realserver.Config) {
 }
 
 // save writes the file if it is outdated.
-func (v *vipMemory) save(c *realserver.Config) (err error) {
+func (v *vipMemory) save(c *agentconf.Config) (err error) {
 	if v.latest.Load() == nil {
 		return nil
 	}

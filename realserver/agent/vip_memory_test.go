@@ -9,16 +9,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
-	"github.com/drover-lb/drover/realserver"
 )
 
 func TestVIPMemory(t *testing.T) {
 	dir, vips := t.TempDir(), []netip.Addr{netip.MustParseAddr("10.0.0.100")}
 	first, second := netip.MustParseAddrPort("10.0.0.5:7946"), netip.MustParseAddrPort("10.0.0.6:7946")
-	var c *realserver.Config
+	var c *agentconf.Config
 	var v *vipMemory
 	setKey := func(b byte) {
 		if err := keyring.WriteFile(c.Cluster.KeyFile, [][]byte{bytes.Repeat([]byte{b, 7}, 16)}); err != nil {
@@ -44,7 +44,7 @@ func TestVIPMemory(t *testing.T) {
 		{"invalid address", func() { damage("10.0.0.100", "") }, nil},
 		{"unreadable", func() { v.path = dir }, nil},
 	} {
-		c = &realserver.Config{Pool: "p"}
+		c = &agentconf.Config{Pool: "p"}
 		c.Cluster = &clusterconf.Options{Name: "a", KeyFile: filepath.Join(dir, "key"), Join: []netip.AddrPort{first}}
 		setKey(1)
 		v = newVIPMemory(dir, "a", slog.New(slog.DiscardHandler))

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
 	"github.com/drover-lb/drover/internal/host/sockdiag"
 	"github.com/drover-lb/drover/realserver/keyfile"
@@ -20,7 +21,7 @@ type webServer struct{ *keyfile.Writer }
 var _ keyshare.External = webServer{}
 
 // writeTemporaryKeys lets the web server start, which systemd does right after the agent. c is nil if it needs no keys.
-func writeTemporaryKeys(c *keyfile.Config, unread string, log *slog.Logger) {
+func writeTemporaryKeys(c *agentconf.TicketsConfig, unread string, log *slog.Logger) {
 	if c == nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/realserver/keyfile"
 )
 
@@ -14,7 +15,7 @@ func TestWebServerListensAtAnotherAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	site := fmt.Sprint("127.0.0.3:", l.Addr().(*net.TCPAddr).Port)
-	s := webServer{keyfile.New(&keyfile.Config{Path: t.TempDir() + "/keys", Site: site}, "")}
+	s := webServer{keyfile.New(&agentconf.TicketsConfig{Path: t.TempDir() + "/keys", Site: site}, "")}
 	if !s.Listens(t.Context()) {
 		t.Error("the listener is not found")
 	}

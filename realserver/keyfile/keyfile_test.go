@@ -16,48 +16,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster/tickets"
-	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
-
-func read(in string) (*Config, error) {
-	var raw struct {
-		Tickets conf.At[Raw] `yaml:"tickets"`
-	}
-	r, err := conf.Parse("f.yaml", []byte(in), &raw)
-	if err != nil {
-		return nil, err
-	}
-	c := Read(r, raw.Tickets)
-	return c, r.Err()
-}
-
-func TestRead(t *testing.T) {
-	c, err := read("tickets: {format: nginx, reload: [systemctl, reload, nginx]}")
-	if err != nil || c.Path != "/run/drover/tickets/nginx" || len(c.Reload) != 3 || c.Timeout != DefaultTimeout || c.Disk {
-		t.Errorf("%+v, %v", c, err)
-	}
-	c, err = read("tickets: {format: raw, path: /srv//keys, disk: true}")
-	if err != nil || c.Path != "/srv/keys" || !c.Disk || len(c.Reload) != 0 {
-		t.Errorf("%+v, %v", c, err)
-	}
-	for in, want := range map[string]string{
-		"{}":                         "f.yaml:1:10: tickets: format: is required",
-		"{format: lighty}":           `f.yaml:1:19: tickets: format: "lighty" is not one of: nginx, haproxy, apache, raw`,
-		"{format: apache}":           "f.yaml:1:10: tickets: reload: is required, because apache does not watch the file: for example reload: [systemctl, reload, apache2]",
-		"{format: raw, path: keys}":  `f.yaml:1:30: tickets: path: "keys" is not an absolute file path`,
-		"{format: raw, timeout: 1s}": "f.yaml:1:33: tickets: timeout: requires reload",
-		"{format: nginx, reload: nginx -s reload}": `f.yaml:1:34: tickets: reload: "nginx -s reload" would be a single path with spaces: write the program and its arguments as a list, [nginx, -s, reload]`,
-		"{format: raw, site: localhost}":           `f.yaml:1:30: tickets: site: "localhost" is not a local address with a port, such as 127.0.0.1:443`,
-		"{format: nginx, reload: a, timeout: 10m}": "f.yaml:1:46: tickets: timeout: 10m is out of range: must be between 100ms and 5m0s",
-		"{format: nginx, reload: a, key: b}":       `f.yaml:1:37: tickets: unknown field "key": expected one of: format, path, reload, timeout, disk, site, client_certificates`,
-	} {
-		if c, err := read("tickets: " + in); err == nil || err.Error() != want || c != nil {
-			t.Errorf("%s\n got %v\nwant %s", in, err, want)
-		}
-	}
-}
 
 // memory is a folder on a file system in memory.
 func memory(t *testing.T) string {
@@ -72,7 +34,7 @@ func memory(t *testing.T) string {
 
 func TestServerReadsWhatIsWritten(t *testing.T) {
 	dir := memory(t)
-	c := &Config{Format: tickets.Nginx, Path: dir + "/keys/site", Reload: []string{"/bin/sh", "-c", "test -e " + dir + "/up || { echo not running; exit 3; }; echo >> " + dir + "/reloads"}, Timeout: 20 * time.Second}
+	c := &agentconf.TicketsConfig{Format: tickets.Nginx, Path: dir + "/keys/site", Reload: []string{"/bin/sh", "-c", "test -e " + dir + "/up || { echo not running; exit 3; }; echo >> " + dir + "/reloads"}, Timeout: 20 * time.Second}
 	w := New(c, dir+"/unread")
 	if !w.Missing() || w.Unread() {
 		t.Fatal("there is something before the first key")
@@ -119,7 +81,7 @@ func TestStartRemovesLeftovers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	leftover := filepath.Join(filepath.Dir(path), ".keys.8410372") // of version 0.2
 	filetest.Write(t, leftover, "secret")
-	New(&Config{Format: tickets.Raw, Path: path}, "")
+	New(&agentconf.TicketsConfig{Format: tickets.Raw, Path: path}, "")
 	if _, err := os.Stat(leftover); !os.IsNotExist(err) {
 		t.Errorf("%s is still there: %v", leftover, err)
 	}
@@ -131,7 +93,7 @@ func TestKeysStayOffDisks(t *testing.T) {
 	if err := unix.Statfs(dir, &st); err != nil || st.Type == unix.TMPFS_MAGIC {
 		t.Skip("temporary files are in memory here")
 	}
-	w := New(&Config{Format: tickets.Raw, Path: dir + "/keys"}, dir+"/unread")
+	w := New(&agentconf.TicketsConfig{Format: tickets.Raw, Path: dir + "/keys"}, dir+"/unread")
 	keys := tickets.New(tickets.Version{}, tickets.DefaultPolicy, 0).Window()
 	if err := w.Write(keys); err == nil || !strings.Contains(err.Error(), "is on a disk") || !w.Missing() {
 		t.Errorf("%v, missing %t", err, w.Missing())
@@ -148,7 +110,7 @@ func TestSite(t *testing.T) {
 	s.TLS = &tls.Config{}
 	s.StartTLS()
 	defer s.Close()
-	w := New(&Config{Site: s.Listener.Addr().String()}, "")
+	w := New(&agentconf.TicketsConfig{Site: s.Listener.Addr().String()}, "")
 	if names, err := w.Site(t.Context()); err != nil || names != "127.0.0.1 ::1 *.example.com example.com" && names != "*.example.com 127.0.0.1 ::1 example.com" {
 		t.Errorf("%q, %v", names, err)
 	}
@@ -159,7 +121,7 @@ func TestSite(t *testing.T) {
 			s.TLS = &tls.Config{ClientAuth: ask, MaxVersion: version}
 			s.StartTLS()
 			defer s.Close()
-			w := New(&Config{Site: s.Listener.Addr().String()}, "")
+			w := New(&agentconf.TicketsConfig{Site: s.Listener.Addr().String()}, "")
 			if _, err := w.Site(t.Context()); err == nil {
 				t.Errorf("%s, %s: it may share keys", ask, tls.VersionName(version))
 			}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster/tickets"
 	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
@@ -177,7 +178,7 @@ func TestServersShareSessions(t *testing.T) {
 					filetest.Write(t, filepath.Join(dir, name), b)
 				}
 				s := &site{t: t, address: address}
-				s.w = New(&Config{Format: kind.format, Path: dir + "/keys", Timeout: 10 * time.Second, Site: address,
+				s.w = New(&agentconf.TicketsConfig{Format: kind.format, Path: dir + "/keys", Timeout: 10 * time.Second, Site: address,
 					Reload: []string{"/bin/sh", "-c", fmt.Sprintf("kill -%s $(cat %s/pid)", kind.signal, dir)}}, dir+"/unread")
 				if err := s.w.Write(set.Window()); err != nil {
 					t.Fatal(err)

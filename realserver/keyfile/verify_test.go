@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster/tickets"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
@@ -27,7 +28,7 @@ func TestVerifyNamesTheCause(t *testing.T) {
 			s.StartTLS()
 			defer s.Close()
 			dir := memory(t)
-			w := New(&Config{Format: tickets.HAProxy, Path: dir + "/keys", Site: s.Listener.Addr().String(), Timeout: time.Minute,
+			w := New(&agentconf.TicketsConfig{Format: tickets.HAProxy, Path: dir + "/keys", Site: s.Listener.Addr().String(), Timeout: time.Minute,
 				Reload: []string{"/bin/sh", "-c", "echo >>" + dir + "/reloads"}}, dir+"/unread")
 			if err := w.WriteTemporary(); err != nil || !w.Withheld() {
 				t.Fatalf("withheld: %v, error: %v", w.Withheld(), err)

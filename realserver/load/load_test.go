@@ -14,59 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
-
-func read(t *testing.T, in string) (*Config, error) {
-	t.Helper()
-	var raw struct {
-		Load conf.At[Raw] `yaml:"load"`
-	}
-	r, err := conf.Parse("f.yaml", []byte(in), &raw)
-	if err != nil {
-		return nil, err
-	}
-	c := Read(r, raw.Load)
-	if err := r.Err(); err != nil {
-		return nil, err
-	}
-	return c, nil
-}
-
-func TestRead(t *testing.T) {
-	for _, c := range []struct{ in, want string }{
-		{"", "<nil>"},
-		{"load: cpu", "&{Source:cpu Command:[] User: URL: Field: Full:1 Interval:1s Timeout:1s}"},
-		{"load: {interval: 2s}", "&{Source:cpu Command:[] User: URL: Field: Full:1 Interval:2s Timeout:2s}"},
-		{"load: run_queue", "&{Source:run_queue Command:[] User: URL: Field: Full:1 Interval:1s Timeout:1s}"},
-		{"load: {script: [/bin/load, -x], full: 50, timeout: 200ms}", "&{Source:script Command:[/bin/load -x] User:nobody URL: Field: Full:50 Interval:1s Timeout:200ms}"},
-		{"load: {http: 'http://127.0.0.1/x', field: a.b}", "&{Source:http Command:[] User: URL:http://127.0.0.1/x Field:a.b Full:1 Interval:1s Timeout:1s}"},
-		{"load: memory", `f.yaml:1:7: load: source: "memory" is not one of: cpu, pressure, run_queue`},
-		{"load: {script: [load]}", `f.yaml:1:17: load: script: "load" is not an absolute path`},
-		{"load: {script: /bin/load -x}", `f.yaml:1:16: load: script: "/bin/load -x" would be a single path with spaces: write the program and its arguments as a list, [/bin/load, -x]`},
-		{"load: {script: [/a], http: 'http://b'}", "f.yaml:1:28: load: http: cannot be combined with script"},
-		{"load: {source: cpu, http: 'http://b'}", "f.yaml:1:16: load: source: cannot be combined with script or http"},
-		{"load: {http: b}", `f.yaml:1:14: load: http: "b" is not a URL such as http://127.0.0.1:8080/load`},
-		{"load: {http: 'ftp://b'}", `f.yaml:1:14: load: http: "ftp://b" is not a URL such as http://127.0.0.1:8080/load`},
-		{"load: {full: 2}", "f.yaml:1:14: load: full: applies to script and http, not to cpu"},
-		{"load: {source: cpu, user: root}", "f.yaml:1:27: load: user: applies to script, not to cpu"},
-		{"load: {script: [/a], field: b}", "f.yaml:1:29: load: field: applies to http, not to script"},
-		{"load: {script: [/a], full: 0}", "f.yaml:1:28: load: full: must be above 0"},
-		{"load: {interval: 100ms}", "f.yaml:1:18: load: interval: 100ms is out of range: must be between 500ms and 10s"},
-		{"load: {script: [/a], timeout: 2s}", "f.yaml:1:31: load: timeout: 2s is out of range: must be between 10ms and 1s"},
-		{"load: {scripts: [/a]}", `f.yaml:1:8: load: unknown field "scripts": did you mean script?`},
-	} {
-		got, err := read(t, c.in)
-		text := fmt.Sprintf("%+v", got)
-		if err != nil {
-			text = err.Error()
-		}
-		if text != c.want {
-			t.Errorf("%s\n got %s\nwant %s", c.in, text, c.want)
-		}
-	}
-}
 
 const statFile = `cpu  %d 0 100 %d 0 0 0 0 0 0
 cpu0 1 2 3 4 5
@@ -88,9 +38,9 @@ func (h *host) write(name, text string) {
 
 func TestKernel(t *testing.T) {
 	at := func(s float64) time.Time { return time.Unix(1000, 0).Add(time.Duration(s * float64(time.Second))) }
-	for _, source := range []Source{CPU, Pressure, RunQueue} {
+	for _, source := range []agentconf.LoadSource{agentconf.LoadCPU, agentconf.LoadPressure, agentconf.LoadRunQueue} {
 		h := &host{t.TempDir(), t}
-		m := &Meter{c: &Config{Source: source, Interval: time.Second, Timeout: time.Second, Full: 1}, proc: h.dir}
+		m := &Meter{c: &agentconf.LoadConfig{Source: source, Interval: time.Second, Timeout: time.Second, Full: 1}, proc: h.dir}
 		var out []string
 		measure := func(s float64) {
 			n, err := m.Measure(t.Context(), at(s))
@@ -121,10 +71,10 @@ func TestKernel(t *testing.T) {
 		}
 		h.write("stat", fmt.Sprintf(statFile, 450, 1240, 4)) // half used, three tasks for two processors
 		measure(5)
-		want := map[Source]string{
-			CPU:      "error soon soon 0.50 2.00 soon 1.00",
-			Pressure: "error soon soon 0.25 1.00 0.00 error",
-			RunQueue: "error soon soon 1.00 3.00 3.00 1.50",
+		want := map[agentconf.LoadSource]string{
+			agentconf.LoadCPU:      "error soon soon 0.50 2.00 soon 1.00",
+			agentconf.LoadPressure: "error soon soon 0.25 1.00 0.00 error",
+			agentconf.LoadRunQueue: "error soon soon 1.00 3.00 3.00 1.50",
 		}[source]
 		if got := strings.Join(out, " "); got != want {
 			t.Errorf("%s\n got %s\nwant %s", source, got, want)
@@ -134,8 +84,8 @@ func TestKernel(t *testing.T) {
 
 // On this host, whatever it has, there is a load.
 func TestRealHost(t *testing.T) {
-	for _, source := range []Source{CPU, RunQueue} {
-		m := New(&Config{Source: source, Interval: time.Second, Timeout: time.Second, Full: 1})
+	for _, source := range []agentconf.LoadSource{agentconf.LoadCPU, agentconf.LoadRunQueue} {
+		m := New(&agentconf.LoadConfig{Source: source, Interval: time.Second, Timeout: time.Second, Full: 1})
 		n, err := m.Measure(t.Context(), time.Now().Add(time.Second))
 		if errors.Is(err, ErrSoon) { // no tick has passed
 			continue
@@ -161,7 +111,7 @@ func TestScript(t *testing.T) {
 		{"echo no; exit 3", "the script failed with exit status 3: no"},
 		{"echo 1; sleep 60 & wait", "no answer within 300ms"},
 	} {
-		m := New(&Config{Source: Script, Command: []string{"/bin/sh", "-c", c.script}, User: me.Username, Full: 50, Interval: time.Second, Timeout: 5 * time.Second})
+		m := New(&agentconf.LoadConfig{Source: agentconf.LoadScript, Command: []string{"/bin/sh", "-c", c.script}, User: me.Username, Full: 50, Interval: time.Second, Timeout: 5 * time.Second})
 		if strings.Contains(c.script, "sleep") {
 			m.c.Timeout = 300 * time.Millisecond
 		}
@@ -174,7 +124,7 @@ func TestScript(t *testing.T) {
 			t.Errorf("%s: %s, want %s", c.script, got, c.want)
 		}
 	}
-	m := New(&Config{Source: Script, Command: []string{"/nonexistent"}, User: "no-such-user", Full: 1, Timeout: time.Second})
+	m := New(&agentconf.LoadConfig{Source: agentconf.LoadScript, Command: []string{"/nonexistent"}, User: "no-such-user", Full: 1, Timeout: time.Second})
 	if _, err := m.Measure(t.Context(), time.Now()); err == nil {
 		t.Error("an unknown user may run it")
 	}
@@ -207,7 +157,7 @@ func TestPage(t *testing.T) {
 		{"", "", 0, "no answer within 100ms"},
 	} {
 		answer, status = c.answer, c.status
-		m := New(&Config{Source: HTTP, URL: srv.URL, Field: c.field, Full: 1, Interval: time.Second, Timeout: 100 * time.Millisecond})
+		m := New(&agentconf.LoadConfig{Source: agentconf.LoadHTTP, URL: srv.URL, Field: c.field, Full: 1, Interval: time.Second, Timeout: 100 * time.Millisecond})
 		n, err := m.Measure(context.Background(), time.Now())
 		m.Close()
 		got := fmt.Sprint(n)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/conf/secrets"
 	"github.com/drover-lb/drover/internal/host/program"
 )
@@ -25,9 +26,9 @@ const (
 // ErrSoon is returned if there was no earlier measurement, or if it was too recent.
 var ErrSoon = errors.New("the previous measurement is too recent")
 
-// Meter measures the load according to a [Config]. It is not safe for concurrent use.
+// Meter measures the load according to a [agentconf.LoadConfig]. It is not safe for concurrent use.
 type Meter struct {
-	c      *Config
+	c      *agentconf.LoadConfig
 	proc   string // /proc
 	client *http.Client
 
@@ -38,18 +39,18 @@ type Meter struct {
 }
 
 // New returns a meter. Kernel counters are measured from this call on.
-func New(c *Config) *Meter {
+func New(c *agentconf.LoadConfig) *Meter {
 	m := &Meter{c: c, proc: "/proc"}
 	switch c.Source {
-	case HTTP:
+	case agentconf.LoadHTTP:
 		m.client = &http.Client{
 			// The server runs on this host: use no proxy, and follow no redirects.
 			Transport:     &http.Transport{MaxIdleConns: 1, DisableCompression: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}
-	case CPU, Pressure, RunQueue:
+	case agentconf.LoadCPU, agentconf.LoadPressure, agentconf.LoadRunQueue:
 		_, _ = m.kernel(time.Now()) // errors are returned by the next call
-	case Script:
+	case agentconf.LoadScript:
 	}
 	return m
 }
@@ -68,11 +69,11 @@ func (m *Meter) Measure(ctx context.Context, now time.Time) (float64, error) {
 	var n float64
 	var err error
 	switch m.c.Source {
-	case Script:
+	case agentconf.LoadScript:
 		n, err = m.script(ctx)
-	case HTTP:
+	case agentconf.LoadHTTP:
 		n, err = m.page(ctx)
-	case CPU, Pressure, RunQueue:
+	case agentconf.LoadCPU, agentconf.LoadPressure, agentconf.LoadRunQueue:
 		return m.kernel(now)
 	}
 	if err != nil {
@@ -139,13 +140,13 @@ func (m *Meter) kernel(now time.Time) (float64, error) {
 		return 0, fmt.Errorf("failed to read %s/stat: %w", m.proc, err)
 	}
 	waited, pressure, perr := uint64(0), false, error(nil)
-	if m.c.Source != RunQueue {
+	if m.c.Source != agentconf.LoadRunQueue {
 		if b, perr = os.ReadFile(filepath.Join(m.proc, "pressure", "cpu")); perr == nil {
 			waited, perr = parsePressure(b)
 		}
 		pressure = perr == nil
 	}
-	if m.c.Source == Pressure && !pressure {
+	if m.c.Source == agentconf.LoadPressure && !pressure {
 		return 0, fmt.Errorf("this kernel provides no pressure stall information (needs CONFIG_PSI and psi=1): %w", perr)
 	}
 	before := *m
@@ -158,14 +159,14 @@ func (m *Meter) kernel(now time.Time) (float64, error) {
 		return 0, ErrSoon
 	}
 	queue := float64(max(s.running-1, 0)) / float64(s.cpus) // without this process
-	if m.c.Source == RunQueue {
+	if m.c.Source == agentconf.LoadRunQueue {
 		return queue, nil
 	}
 	waiting := min(max(queue-1, 0), 1)
 	if pressure && before.pressure && waited >= before.waited {
 		waiting = min(float64(waited-before.waited)/float64(past.Microseconds()), 1)
 	}
-	if m.c.Source == Pressure {
+	if m.c.Source == agentconf.LoadPressure {
 		return waiting, nil
 	}
 	all, idle := int64(s.all-before.stat.all), int64(s.idle-before.stat.idle)

@@ -15,12 +15,12 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // namePrefix begins the names of the agent's devices. Seven hexadecimal digits follow.
-const namePrefix = realserver.TunnelDevicePrefix
+const namePrefix = agentconf.TunnelDevicePrefix
 
 // placeholder is the address of devices for IPv4 packets: on a device without one, even a loose reverse path filter drops everything.
 var placeholder = &net.IPNet{IP: net.IPv4(127, 0, 0, 2), Mask: net.CIDRMask(32, 32)}
@@ -43,7 +43,7 @@ func (d *device) name() string {
 func (d *device) String() string { return fmt.Sprintf("%s (%s from %s)", d.name(), d.kind, d.remote) }
 
 // kindOf returns the kind of device for a tunnel. GUE needs the same ones as IPIP, behind its UDP port.
-func kindOf(t *realserver.Tunnel, director netip.Addr) string {
+func kindOf(t *agentconf.Tunnel, director netip.Addr) string {
 	switch {
 	case t.Type == "gre" && director.Is6():
 		return "ip6gre"
@@ -58,7 +58,7 @@ func kindOf(t *realserver.Tunnel, director netip.Addr) string {
 }
 
 // devicesOf returns the devices that t needs.
-func devicesOf(t *realserver.Tunnels) (out []*device) {
+func devicesOf(t *agentconf.Tunnels) (out []*device) {
 	for _, x := range t.List {
 		for _, director := range x.Directors {
 			kind := kindOf(&x, director)

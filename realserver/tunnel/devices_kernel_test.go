@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -17,13 +18,13 @@ import (
 // Another program removes a device after a pass has listed the interfaces.
 func TestDeviceRemovedDuringPass(t *testing.T) {
 	vip := netip.MustParseAddr("10.0.0.100")
-	tunnels := &realserver.Tunnels{MTU: 1500, List: []realserver.Tunnel{
-		{Encapsulation: realserver.Encapsulation{Type: "ipip"}, VIP: vip, Directors: []netip.Addr{netip.MustParseAddr("10.0.0.5")}}}}
+	tunnels := &agentconf.Tunnels{MTU: 1500, List: []agentconf.Tunnel{
+		{Encapsulation: agentconf.Encapsulation{Type: "ipip"}, VIP: vip, Directors: []netip.Addr{netip.MustParseAddr("10.0.0.5")}}}}
 	d := New(filepath.Join(t.TempDir(), "ports"))
 	if r := d.Apply(tunnels); len(r.Failed) > 0 {
 		t.Fatal(r.Failed)
 	}
-	defer d.Apply(&realserver.Tunnels{})
+	defer d.Apply(&agentconf.Tunnels{})
 	if got := Sources(); len(got) != 1 || got[0] != tunnels.List[0].Directors[0] {
 		t.Errorf("the sources for a successor are %v", got)
 	}
@@ -54,12 +55,12 @@ func TestDeviceRemovedDuringPass(t *testing.T) {
 // A pass that cannot even list the interfaces changes the state of no VIP.
 func TestPassWithoutFileDescriptors(t *testing.T) {
 	working, broken := netip.MustParseAddr("10.0.0.100"), netip.MustParseAddr("10.0.0.101")
-	ipip := realserver.Encapsulation{Type: "ipip"}
-	tunnels := &realserver.Tunnels{MTU: 1500, List: []realserver.Tunnel{
+	ipip := agentconf.Encapsulation{Type: "ipip"}
+	tunnels := &agentconf.Tunnels{MTU: 1500, List: []agentconf.Tunnel{
 		{Encapsulation: ipip, VIP: working, Directors: []netip.Addr{netip.MustParseAddr("10.0.0.5")}}, {Encapsulation: ipip, VIP: broken}}}
 	d := New(filepath.Join(t.TempDir(), "ports"))
 	before := d.Apply(tunnels)
-	defer d.Apply(&realserver.Tunnels{})
+	defer d.Apply(&agentconf.Tunnels{})
 
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

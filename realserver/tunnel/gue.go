@@ -18,8 +18,8 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/sysctl"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // From include/uapi/linux/fou.h. The function FouAdd of vishvananda/netlink sends an attribute that the kernel rejects for GUE.
@@ -95,7 +95,7 @@ func (g *guePorts) loadModules() {
 }
 
 // applyPorts opens the GUE ports of t, and closes the others that the agent has opened.
-func (p *pass) applyPorts(t *realserver.Tunnels) {
+func (p *pass) applyPorts(t *agentconf.Tunnels) {
 	want := make(map[port][]netip.Addr)
 	for _, x := range t.List {
 		for _, director := range x.Directors {

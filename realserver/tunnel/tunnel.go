@@ -18,6 +18,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/drover-lb/drover/api/agentconf"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/realserver"
@@ -62,7 +64,7 @@ func (p *pass) fail(vips []netip.Addr, err error) {
 func (p *pass) warn(err error) { p.report.Err = errors.Join(p.report.Err, err) }
 
 // Apply implements [realserver.Decapsulator].
-func (d *Decapsulator) Apply(t *realserver.Tunnels) realserver.TunnelReport {
+func (d *Decapsulator) Apply(t *agentconf.Tunnels) realserver.TunnelReport {
 	if len(t.List) == 0 && d.idle {
 		return realserver.TunnelReport{}
 	}
@@ -91,7 +93,7 @@ func (d *Decapsulator) Apply(t *realserver.Tunnels) realserver.TunnelReport {
 }
 
 // clampMSS limits the MSS of connections to the VIPs on all interfaces through which replies may leave.
-func (p *pass) clampMSS(t *realserver.Tunnels) {
+func (p *pass) clampMSS(t *agentconf.Tunnels) {
 	want := make(map[int]*tcfilter.Program)
 	mtus := make(map[netip.Addr]int)
 	if len(t.List) > 0 {
@@ -129,7 +131,7 @@ func (p *pass) clampMSS(t *realserver.Tunnels) {
 }
 
 // fittedMTU returns, for each family of directors, the largest packet that TCP clients cause in any tunnel.
-func fittedMTU(t *realserver.Tunnels, mtus map[netip.Addr]int) (out realserver.FittedMTU) {
+func fittedMTU(t *agentconf.Tunnels, mtus map[netip.Addr]int) (out admin.FittedMTU) {
 	mss := make(map[netip.Addr]int)
 	for _, e := range segmentSizes(t, mtus) {
 		mss[e.Addr] = int(e.Value)
@@ -173,7 +175,7 @@ func (p *pass) route(director netip.Addr, limit int, links []netlink.Link) (int,
 }
 
 // segmentSizes returns the largest MSS of each VIP that fits all its tunnels. mtus has the MTU of the path from each director.
-func segmentSizes(t *realserver.Tunnels, mtus map[netip.Addr]int) (out []tcfilter.Entry) {
+func segmentSizes(t *agentconf.Tunnels, mtus map[netip.Addr]int) (out []tcfilter.Entry) {
 	sizes := make(map[netip.Addr]int)
 	for _, x := range t.List {
 		for _, director := range x.Directors {

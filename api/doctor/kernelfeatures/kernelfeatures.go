@@ -16,10 +16,10 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // Gap is a feature that does not work on this kernel.
@@ -180,7 +180,7 @@ func (k Kernel) ARPTest() []Gap {
 }
 
 // Agent returns the gaps for the tunnels of a real server.
-func (k Kernel) Agent(tunnels []realserver.Tunnel) (out []Gap) {
+func (k Kernel) Agent(tunnels []agentconf.Tunnel) (out []Gap) {
 	if len(tunnels) == 0 {
 		return nil
 	}

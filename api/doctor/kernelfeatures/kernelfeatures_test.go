@@ -9,10 +9,10 @@ import (
 
 	"github.com/cilium/ebpf/asm"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
-	"github.com/drover-lb/drover/realserver"
 )
 
 func TestGaps(t *testing.T) {
@@ -25,7 +25,7 @@ services: [{name: web, address: 192.0.2.10, port: [80, 443], scheduler: twos, ch
 	if err != nil {
 		t.Fatal(err)
 	}
-	tunnels := []realserver.Tunnel{{Encapsulation: realserver.Encapsulation{Type: "gue"}, VIP: netip.MustParseAddr("192.0.2.10"),
+	tunnels := []agentconf.Tunnel{{Encapsulation: agentconf.Encapsulation{Type: "gue"}, VIP: netip.MustParseAddr("192.0.2.10"),
 		Directors: []netip.Addr{netip.MustParseAddr("10.0.0.5"), netip.MustParseAddr("10.0.0.6")}}}
 	const filters = `^\[.*leases.* several ports.* checks of VIPs.*\] \[[^:]*: tunnels do not work\]$`
 	for _, tc := range []struct {

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer/haproxy"
 	"github.com/drover-lb/drover/cli/importer/importtest"
 	"github.com/drover-lb/drover/cli/importer/nginx"
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/conf/distconf"
@@ -276,7 +276,7 @@ func (p oldProxy) startImport(t *testing.T, text string) {
 		t.Fatal(err)
 	}
 	checks := check.New(t.Context(), func(ctx context.Context, server netip.AddrPort, c *distconf.Check) error {
-		target := health.Target{Check: spec.CheckOf(&c.Check), Place: spec.Place{To: server}}
+		target := healthcheck.Target{Check: spec.CheckOf(&c.Check), Place: spec.Place{To: server}}
 		target.Check.Path = spec.PathRIP
 		_, err := new(probe.Prober).Probe(ctx, target, 0)
 		return err

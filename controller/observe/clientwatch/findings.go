@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/echo"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/observe/handshake"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
@@ -27,7 +27,7 @@ const maxNames = 4
 type findings struct {
 	problems []problem.Problem
 	// silent has the real servers with masquerading whose replies do not return, for drover doctor.
-	silent    []controller.Problem
+	silent    []directorstatus.Problem
 	convicted map[*endpoint][]conviction
 }
 
@@ -71,7 +71,7 @@ func (out *findings) add(e *endpoint, f *failures, stage handshake.Stage, p prob
 	out.problems = append(out.problems, p)
 	for _, k := range slices.SortedFunc(maps.Keys(f.servers), ipvs.DestKey.Compare) {
 		if d := e.serving[k]; d != nil && d.Forward == ipvs.Masq && stage == handshake.Connect && !f.refused(stage) {
-			out.silent = append(out.silent, controller.Problem{Code: controller.NoReplies, Service: p.Service, Server: d.Name,
+			out.silent = append(out.silent, directorstatus.Problem{Code: directorstatus.NoReplies, Service: p.Service, Server: d.Name,
 				Text: p.Cause, Fix: p.Fix, Outage: p.Severity == problem.Critical && p.Server == ""})
 		}
 	}

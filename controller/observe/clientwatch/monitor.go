@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/echo"
@@ -103,7 +104,7 @@ type Monitor struct {
 type snapshot struct {
 	counts counters
 	echoes []echo.Result
-	silent []controller.Problem
+	silent []directorstatus.Problem
 	usage  usage
 }
 
@@ -124,7 +125,7 @@ func (m *Monitor) SetSpec(s *spec.Spec) {
 }
 
 // Silent returns the real servers with masquerading whose replies do not reach clients.
-func (m *Monitor) Silent() []controller.Problem { return m.snapshot.Load().silent }
+func (m *Monitor) Silent() []directorstatus.Problem { return m.snapshot.Load().silent }
 
 // Run observes until ctx ends, and then withdraws its reports.
 func (m *Monitor) Run(ctx context.Context) {
@@ -196,7 +197,7 @@ func (m *Monitor) updateVIPs(ctx context.Context, now time.Time) bool {
 	m.held, m.heldSince, m.link = make(map[netip.Addr]bool), make(map[netip.Addr]time.Time), m.o.Settings().Interface
 	for i := range st.VIPs {
 		v := &st.VIPs[i]
-		if v.State == controller.VIPHeld || v.State == controller.VIPStatic || v.State == controller.VIPHidden {
+		if v.State == directorstatus.VIPHeld || v.State == directorstatus.VIPStatic || v.State == directorstatus.VIPHidden {
 			a := v.Address.Addr()
 			m.held[a], m.heldSince[a] = true, cmp.Or(since[a], now)
 		}

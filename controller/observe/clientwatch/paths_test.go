@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/echo"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -197,7 +197,7 @@ func TestAnycastIsUnreachableIfNoEchoReturns(t *testing.T) {
 func TestEchoOfADirectorThatHasSteppedBackProvesNothing(t *testing.T) {
 	const unreachable = "critical vip_unreachable"
 	router, vips := netip.MustParseAddr("10.0.0.1"), []netip.Addr{vip}
-	up, down := []gossip.Router{{Address: router, State: speaker.Established}}, []gossip.Router{{Address: router, State: "active"}}
+	up, down := []gossip.Router{{Address: router, State: admin.Established}}, []gossip.Router{{Address: router, State: "active"}}
 	leaving := []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: gossip.RouteLeaving}}}
 	for name, c := range map[string]struct {
 		other gossip.Routing

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/healthcheck/dnat"
 	"github.com/drover-lb/drover/controller/fence"
-	"github.com/drover-lb/drover/controller/health/dnat"
 )
 
 const batch = 200

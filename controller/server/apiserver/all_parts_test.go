@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -38,7 +38,7 @@ func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *
 // loopbackProber sends all probes to 127.0.0.1, which a service cannot have as a real server.
 type loopbackProber struct{}
 
-func (loopbackProber) Probe(ctx context.Context, t health.Target, mark uint32) (int, error) {
+func (loopbackProber) Probe(ctx context.Context, t healthcheck.Target, mark uint32) (int, error) {
 	t.Place.To = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), t.Place.To.Port())
 	return new(probe.Prober).Probe(ctx, t, mark)
 }

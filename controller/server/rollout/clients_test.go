@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/health/outcome"
 )
@@ -85,7 +85,7 @@ func TestClientsBeforeAndAfter(t *testing.T) {
 	idle, nat := api.Server{Counts: api.Counts{Active: 2}}, "udp, forwarding: masquerade"
 	drained := api.Server{Counts: idle.Counts, Drain: &api.Drain{State: "drained"}}
 	const checked, unchecked = "checks: dns, real_servers: [{name: a, address: 10.0.0.1", "real_servers: [{name: a, address: 10.0.0."
-	failing := api.Server{LastCheck: &health.LastCheck{Error: "refused"}}
+	failing := api.Server{LastCheck: &healthcheck.LastCheck{Error: "refused"}}
 	for name, c := range map[string]clientCase{
 		"a used port closes":     {from: "80", to: "88", use: outcome.Used, want: "not made: clients are using TCP 192.0.2.10:80"},
 		"it may close":           {from: "80", to: "88", use: outcome.Used, allowOutage: true, failed: 5, want: "^clients are using.*kept"},

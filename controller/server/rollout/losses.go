@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/loss"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/health/outcome"
 	"github.com/drover-lb/drover/internal/phrase"

@@ -10,7 +10,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // routing returns how the live directors advertise the anycast VIPs, by name.
@@ -43,7 +43,7 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 			if !slices.Contains(r.VIPs, full.VIP()) {
 				continue
 			}
-			if !slices.ContainsFunc(r.Routers, func(x api.Router) bool { return x.State == speaker.Established }) {
+			if !slices.ContainsFunc(r.Routers, func(x api.Router) bool { return x.State == admin.Established }) {
 				why = "no router has a session with it"
 			} else {
 				advertised = true
@@ -111,7 +111,7 @@ func (r routingMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 	if o := r.director.Specification.Own().BGP; o != nil {
 		for _, p := range o.Peers { // even if the speaker does not respond
-			up := slices.ContainsFunc(now.Routers, func(x api.Router) bool { return x.Address == p.Address && x.State == speaker.Established })
+			up := slices.ContainsFunc(now.Routers, func(x api.Router) bool { return x.Address == p.Address && x.State == admin.Established })
 			gauge(descSession, up, p.Address.String())
 		}
 	}

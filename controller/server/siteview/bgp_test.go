@@ -9,14 +9,14 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestStatesOfRoutesAreExplained(t *testing.T) {
 	var svc spec.Service
 	svc.Addr = netip.MustParseAddr("198.51.100.10")
 	routing := func(state gossip.RouteState, why string) *api.Routing {
-		return &api.Routing{VIPs: []netip.Addr{svc.Addr}, Routers: []api.Router{{State: speaker.Established}},
+		return &api.Routing{VIPs: []netip.Addr{svc.Addr}, Routers: []api.Router{{State: admin.Established}},
 			Demoted: []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: state, Why: why}}}}
 	}
 	v := view{full: &spec.Spec{VIPs: []spec.VIP{{Announce: spec.ByBGP}}}, anycast: map[netip.Addr]int{svc.Addr: 0},

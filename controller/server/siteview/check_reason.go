@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/ipvs"
@@ -22,10 +23,10 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 	switch {
 	case x.OnTrial():
 		reason.Code, reason.Text = api.ReasonUnproven, "is down: "+x.Explanation()
-	case x.State == health.Down && !x.Kept && x.Cause == health.CauseOtherRole:
+	case x.State == health.Down && !x.Kept && x.Cause == healthcheck.CauseOtherRole:
 		reason.Code, reason.Text = api.ReasonOtherRole, "has another role: "+cmp.Or(x.Reason, "its check is about to pass")
 		reason.Change = "nothing, unless it should have the role that the check selects"
-	case x.State == health.Down && x.Cause == health.CauseListenerGone:
+	case x.State == health.Down && x.Cause == healthcheck.CauseListenerGone:
 		reason.Text = "is down: " + x.Explanation()
 		reason.Change = fmt.Sprintf("start the program that serves port %d on %s; if it has moved into a container, run there: "+
 			"drover restart realserver", cmp.Or(r.Port, svc.FirstPort()), r.Name)
@@ -50,11 +51,11 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 }
 
 // remedy returns what would bring back a real server that is down.
-func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause) string {
-	closed := cause == health.CauseRefused || cause == health.CauseNotListening
-	atVIP := cause == health.CauseNotListening || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.Path != spec.PathRIP })
-	port, last := cmp.Or(r.Port, svc.FirstPort()), cmp.Or(v.local.lastCheck(r.DestKey), &health.LastCheck{})
-	if len(svc.Checks) == 1 && cause == health.CauseRefused {
+func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause healthcheck.Cause) string {
+	closed := cause == healthcheck.CauseRefused || cause == healthcheck.CauseNotListening
+	atVIP := cause == healthcheck.CauseNotListening || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.Path != spec.PathRIP })
+	port, last := cmp.Or(r.Port, svc.FirstPort()), cmp.Or(v.local.lastCheck(r.DestKey), &healthcheck.LastCheck{})
+	if len(svc.Checks) == 1 && cause == healthcheck.CauseRefused {
 		port = cmp.Or(svc.Checks[0].Port, port) // such as the health port of kube-proxy
 	}
 	switch {
@@ -63,20 +64,20 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause)
 			port, r.Name, svc.VIP())
 	case closed:
 		return fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", port, r.Name)
-	case cause == health.CauseEjected:
+	case cause == healthcheck.CauseEjected:
 		return fmt.Sprintf("check the firewall of %s and its route to clients; it is tried again after 30 s or more", r.Name)
-	case cause == health.CauseHeldDown:
+	case cause == healthcheck.CauseHeldDown:
 		return "wait, or lower flap_hold"
-	case cause == health.CauseDirectorHung:
+	case cause == healthcheck.CauseDirectorHung:
 		return "restart drover-director on " + r.Name
-	case cause == health.CauseHostGone:
+	case cause == healthcheck.CauseHostGone:
 		return fmt.Sprintf("start %s, or restore its network", r.Name)
 	case last.Stalled:
 		return fmt.Sprintf("raise the timeout of the check if %s is only slow, for example because it delays its greeting; "+
 			"otherwise restart its program", r.Name)
 	case slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.SendsBackslash() }):
 		return "if the backslash in send begins an escape, write the udp check with steps: [{send: ..., expect: ...}]"
-	case cause == health.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute && !v.hasVIP(svc, r):
+	case cause == healthcheck.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute && !v.hasVIP(svc, r):
 		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo, so run there: "+
 			"drover doctor --role realserver", r.Addr, svc.VIP())
 	}
@@ -84,17 +85,17 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause)
 }
 
 // checkAdvice returns what to change after a wrong response of a server, or none. kind is "" if it is unknown.
-func checkAdvice(kind spec.CheckKind, cause health.Cause, server string) string {
+func checkAdvice(kind spec.CheckKind, cause healthcheck.Cause, server string) string {
 	switch {
 	case kind == spec.CheckScript:
 		return "run the command of the check on this director as its user, and fix what it reports, or raise its timeout"
-	case cause == health.CauseBadReply && kind == spec.CheckUDP:
+	case cause == healthcheck.CauseBadReply && kind == spec.CheckUDP:
 		return fmt.Sprintf("if the program on %s replies from another address, make it listen on the VIP; otherwise look up the error in "+
 			"its log, and if that response is normal, change %s", server, expectations[kind])
-	case cause == health.CauseBadReply:
+	case cause == healthcheck.CauseBadReply:
 		return fmt.Sprintf("look up the error in the log of %s; if that response is normal, change %s", server,
 			cmp.Or(expectations[kind], "what the check expects"))
-	case cause == health.CauseError:
+	case cause == healthcheck.CauseError:
 		return fmt.Sprintf("check that %s is running, and that this director has a route to it, and the files and addresses of the check", server)
 	case kind == spec.CheckUDP, kind == spec.CheckDNS:
 		return fmt.Sprintf("let the program and the firewall of %s accept the directors; if it limits their rate, raise the interval of "+

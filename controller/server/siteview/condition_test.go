@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/drains/drain"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/ipvs"
@@ -30,13 +32,13 @@ var situations = []situation{
 	{name: "weight_0", service: "health: {on_fail: weight_0},", verdict: health.Verdict{State: health.Down}, want: api.Failed},
 	{name: "provisional", verdict: health.Verdict{State: health.Down, Provisional: true}, want: api.Failed},
 	{name: "rejecting", verdict: health.Verdict{State: health.Down, Provisional: true, Rejecting: true}, want: api.Failed},
-	{name: "ejected", verdict: health.Verdict{State: health.Down, Provisional: true, Cause: health.CauseEjected}, want: api.Failed},
-	{name: "hung director", verdict: health.Verdict{State: health.Down, Provisional: true, Cause: health.CauseDirectorHung}, want: api.Failed},
+	{name: "ejected", verdict: health.Verdict{State: health.Down, Provisional: true, Cause: healthcheck.CauseEjected}, want: api.Failed},
+	{name: "hung director", verdict: health.Verdict{State: health.Down, Provisional: true, Cause: healthcheck.CauseDirectorHung}, want: api.Failed},
 	{name: "panic", verdict: health.Verdict{State: health.Down, Weight: 1, Kept: true, Provisional: true}, want: api.Kept},
-	{name: "floor", verdict: health.Verdict{State: health.Down, Weight: 1, Kept: true, Cause: health.CauseListenerGone,
+	{name: "floor", verdict: health.Verdict{State: health.Down, Weight: 1, Kept: true, Cause: healthcheck.CauseListenerGone,
 		Memory: health.Memory{Spared: true}}, want: api.Kept},
 	{name: "idle", verdict: health.Verdict{State: health.Up, Portion: health.Portion{Given: true}}, want: api.Idle},
-	{name: "other role", verdict: health.Verdict{State: health.Down, Cause: health.CauseOtherRole}, want: api.Idle},
+	{name: "other role", verdict: health.Verdict{State: health.Down, Cause: healthcheck.CauseOtherRole}, want: api.Idle},
 	{name: "below quorum", service: "health: {sorry_server: 10.0.0.99},", verdict: health.Verdict{State: health.Up, Weight: 1}, sorry: true,
 		want: api.Withdrawn},
 	{name: "drained", server: "drain: {},", verdict: health.Verdict{State: health.Up}, want: api.Withdrawn},
@@ -60,7 +62,7 @@ func (x *situation) report(t *testing.T) api.Server {
 		counters[r.DestKey.String()] = &serverCounters{Weight: entry.Weight}
 	}
 	if drain.Requested(r).On {
-		status.Drains = []controller.DrainStatus{{Service: svc.Key.String(), Server: r.DestKey.String(), State: api.Drained}}
+		status.Drains = []directorstatus.DrainStatus{{Service: svc.Key.String(), Server: r.DestKey.String(), State: api.Drained}}
 	}
 	v := &view{base: &f.Spec, full: &f.Spec, health: results, drains: drainsOf(status),
 		tables: map[string]tableCounters{"": {svc.Key.String(): {Servers: counters}}}}

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/host/exhausted"
@@ -24,7 +25,7 @@ func (s *Reader) faults() (out []problem.Problem) {
 			Text: "the " + string(b.Check.Kind) + " checks of service " + b.Service.Name + " cannot run"}
 		if exhausted.Is(b.Err) {
 			p.Cause, p.Fix = exhausted.Explain(b.Err, b.Check.Bind)
-		} else if errors.As(b.Err, new(*health.SetupError)) {
+		} else if errors.As(b.Err, new(*healthcheck.SetupError)) {
 			p.Fix = "install the program, the user and the files of the check on that director"
 		}
 		out = append(out, problem.ChecksCannotRun.New(p))

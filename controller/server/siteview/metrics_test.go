@@ -14,6 +14,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/drover-lb/drover/api/exposition"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -101,8 +102,8 @@ services:
 
 type failingProber struct{}
 
-func (failingProber) Probe(context.Context, health.Target, uint32) (int, error) {
-	return 0, &health.ReplyError{Err: io.EOF}
+func (failingProber) Probe(context.Context, healthcheck.Target, uint32) (int, error) {
+	return 0, &healthcheck.ReplyError{Err: io.EOF}
 }
 
 func TestFailedServerWithWeightZeroCountsAsOut(t *testing.T) {

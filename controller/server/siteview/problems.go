@@ -49,7 +49,7 @@ func (s *Reader) ownProblems(ctx context.Context) []problem.Problem {
 		return []problem.Problem{problem.DirectorHangs.New(problem.Details{
 			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name})}
 	}
-	out := append(verdict.OfDirector(name, verdict.LocalOf(st), s.hooks()), s.faults()...)
+	out := append(verdict.OfDirector(name, &st.Status, s.hooks()), s.faults()...)
 	if s.o.Notifications != nil {
 		out = append(out, failingSinks(name, s.o.Notifications.Sinks(), time.Now())...)
 	}

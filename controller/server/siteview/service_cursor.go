@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -21,15 +21,15 @@ type serviceCursor struct {
 	table    tableCounters // empty if the kernel lacks it
 	counters serviceCounters
 	servers  []serverCounters
-	checks   map[ipvs.DestKey]health.LastCheck
+	checks   map[ipvs.DestKey]healthcheck.LastCheck
 }
 
 // checkResults is [health.Engine.LastChecksOf].
-type checkResults func(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, health.LastCheck]
+type checkResults func(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck]
 
 func newServiceCursor(listing []ipvs.ServiceEntry, results checkResults) *serviceCursor {
 	c := &serviceCursor{listed: make(map[ipvs.Key]*ipvs.ServiceEntry, len(listing)), results: results, table: make(tableCounters),
-		counters: serviceCounters{Servers: make(map[string]*serverCounters)}, checks: make(map[ipvs.DestKey]health.LastCheck)}
+		counters: serviceCounters{Servers: make(map[string]*serverCounters)}, checks: make(map[ipvs.DestKey]healthcheck.LastCheck)}
 	for i := range listing {
 		c.listed[listing[i].Key] = &listing[i]
 	}
@@ -37,7 +37,7 @@ func newServiceCursor(listing []ipvs.ServiceEntry, results checkResults) *servic
 }
 
 // load replaces the service. text is the text of its key. c may be nil.
-func (c *serviceCursor) load(key ipvs.Key, text string, drains map[[2]string]controller.DrainStatus) {
+func (c *serviceCursor) load(key ipvs.Key, text string, drains map[[2]string]directorstatus.DrainStatus) {
 	if c == nil {
 		return
 	}
@@ -52,7 +52,7 @@ func (c *serviceCursor) load(key ipvs.Key, text string, drains map[[2]string]con
 }
 
 // lastCheck returns the latest result for a real server of the loaded service; nil if there is none. c may be nil.
-func (c *serviceCursor) lastCheck(server ipvs.DestKey) *health.LastCheck {
+func (c *serviceCursor) lastCheck(server ipvs.DestKey) *healthcheck.LastCheck {
 	if c == nil {
 		return nil
 	}

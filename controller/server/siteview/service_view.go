@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/drains"
+	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/plan"
@@ -38,10 +39,10 @@ type view struct {
 	routing  map[string]*api.Routing
 	synced   bool              // directors synchronise connections, so each has all of them
 	lacking  map[string]string // pools without members, with the existing pools
-	errors   []controller.ErrorStatus
-	problems []controller.Problem                  // of the network between this director and the real servers
-	drains   map[[2]string]controller.DrainStatus  // by service and server
-	paths    map[[2]string][]controller.PathStatus // the same
+	errors   []directorstatus.ErrorStatus
+	problems []directorstatus.Problem                  // of the network between this director and the real servers
+	drains   map[[2]string]directorstatus.DrainStatus  // by service and server
+	paths    map[[2]string][]directorstatus.PathStatus // the same
 	since    serviceTimes
 	clients  clientwatch.Evidence
 	health   health.View
@@ -91,7 +92,7 @@ type serverCounters struct {
 }
 
 // encodeCounters returns the [tableCounters] of a table as JSON. It converts one service at a time, to save memory.
-func encodeCounters(table []ipvs.ServiceEntry, drains map[[2]string]controller.DrainStatus) ([]byte, error) {
+func encodeCounters(table []ipvs.ServiceEntry, drains map[[2]string]directorstatus.DrainStatus) ([]byte, error) {
 	parts := make([][]byte, 0, 2*len(table)+2)
 	parts = append(parts, []byte("{"))
 	s, separator := serviceCounters{Servers: make(map[string]*serverCounters)}, ""
@@ -108,7 +109,7 @@ func encodeCounters(table []ipvs.ServiceEntry, drains map[[2]string]controller.D
 }
 
 // fill sets the counters from a service, whose key has the given text. servers has room for each real server.
-func (s *serviceCounters) fill(e *ipvs.ServiceEntry, key string, servers []serverCounters, drains map[[2]string]controller.DrainStatus) {
+func (s *serviceCounters) fill(e *ipvs.ServiceEntry, key string, servers []serverCounters, drains map[[2]string]directorstatus.DrainStatus) {
 	s.Traffic = trafficOf(&e.Stats)
 	clear(s.Servers)
 	for j := range e.Destinations {
@@ -260,7 +261,7 @@ func (v *view) whyUnserved(s *api.Service) api.Reason {
 	return r
 }
 
-func kernelError(e *controller.ErrorStatus) api.Reason {
+func kernelError(e *directorstatus.ErrorStatus) api.Reason {
 	since := e.Since
 	return api.Reason{Source: "kernel", Text: fmt.Sprintf("the kernel rejects %q: %s", e.Change, e.Error), Since: &since,
 		Change: fmt.Sprintf("fix the cause; the director keeps retrying (attempts so far: %d)", e.Tries)}
@@ -467,8 +468,8 @@ func drainedServers(svc *api.Service) (out []api.DrainedServer) {
 }
 
 // drainsOf returns the drains of a controller by service and server.
-func drainsOf(st *controller.Status) map[[2]string]controller.DrainStatus {
-	out := make(map[[2]string]controller.DrainStatus, len(st.Drains))
+func drainsOf(st *controller.Status) map[[2]string]directorstatus.DrainStatus {
+	out := make(map[[2]string]directorstatus.DrainStatus, len(st.Drains))
 	for _, x := range st.Drains {
 		out[[2]string{x.Service, x.Server}] = x
 	}

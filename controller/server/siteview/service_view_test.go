@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
@@ -88,14 +90,14 @@ func TestServices(t *testing.T) {
 		"TCP 192.0.2.10:80": {Traffic: api.Traffic{Connections: 11}, Servers: map[string]*serverCounters{"10.0.0.21:80": count(70, 70, 7)}},
 	}
 	now := time.Now()
-	drains := drainsOf(&controller.Status{Drains: []controller.DrainStatus{
+	drains := drainsOf(&controller.Status{Status: directorstatus.Status{Drains: []directorstatus.DrainStatus{
 		// A standby director without the connections.
 		{Service: "TCP 192.0.2.10:80", Server: "10.0.0.26:80", State: "draining", Until: now.Add(25 * time.Second), Text: "0 connections, 25 s left"},
 		{Service: "TCP 192.0.2.10:80", Server: "10.0.0.27:80", State: "drained", Then: "remove", Text: "no connection left"},
 		{Service: "TCP 192.0.2.10:80", Server: "10.0.0.31:80", State: "draining", Until: now.Add(-time.Second), Text: "?"},
-	}})
+	}}})
 	v := &view{node: "d1", now: now, drains: drains, lacking: map[string]string{"wbe": `no node is a member of pool "wbe"; there is: web`}, base: &f.Spec, full: &full, agents: agents, tables: map[string]tableCounters{"d1": here, "d2": there}, active: map[string]string{"default": "d1", "blue": ""},
-		errors: []controller.ErrorStatus{{Change: "-a -t 192.0.2.10:80 -r 10.0.0.24:80", Service: "TCP 192.0.2.10:80", Server: "10.0.0.24:80", Error: "no room", Tries: 3}},
+		errors: []directorstatus.ErrorStatus{{Change: "-a -t 192.0.2.10:80 -r 10.0.0.24:80", Service: "TCP 192.0.2.10:80", Server: "10.0.0.24:80", Error: "no room", Tries: 3}},
 		reasons: []func(*spec.Service, *spec.RealServer) []api.Reason{func(s *spec.Service, d *spec.RealServer) []api.Reason {
 			if s.Name == "web" && d.Name == "listed" {
 				return []api.Reason{{Source: "check", Text: "slow", Change: "be quick"}}
@@ -174,7 +176,7 @@ func TestServicesChecked(t *testing.T) {
 	table := tableCounters{svc.Key.String(): {Servers: map[string]*serverCounters{key(0).String(): {Weight: 1}, key(2).String(): {Weight: 1}, key(3).String(): {Weight: 0}}}}
 	v := &view{base: &f.Spec, full: &f.Spec, tables: map[string]tableCounters{"": table}, health: health.View{svc.Key: {Sorry: true, Servers: map[ipvs.DestKey]health.Verdict{
 		key(0): {State: health.Up, Since: since}, key(1): {State: health.Down, Since: since, Reason: "connection refused",
-			Cause: health.CauseRefused},
+			Cause: healthcheck.CauseRefused},
 		key(2): {State: health.Down, Since: since, Reason: "late", Kept: true}}}}}
 	s := v.services()[0]
 	got := lineOf(s.Name, s.State, s.Counts, s.Traffic, s.Reasons)
@@ -194,8 +196,8 @@ func TestServicesChecked(t *testing.T) {
 	if d := s.Servers[1]; d.Since == nil || !d.Since.Equal(since) {
 		t.Errorf("out since %v", d.Since)
 	}
-	v.local = newServiceCursor(nil, func(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, health.LastCheck] {
-		return maps.All(map[ipvs.DestKey]health.LastCheck{key(0): {Failures: 1}})
+	v.local = newServiceCursor(nil, func(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck] {
+		return maps.All(map[ipvs.DestKey]healthcheck.LastCheck{key(0): {Failures: 1}})
 	})
 	if d := v.services()[0].Servers[0]; d.Since == nil || !d.Since.Equal(since) {
 		t.Errorf("in again since %v", d.Since)
@@ -221,16 +223,16 @@ func TestMayLackVIP(t *testing.T) {
 		return []agentView{{"web1", state, time.Time{}, &api.Agent{Address: svc.RealServers[0].Addr, VIPs: []api.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
 	}
 	for _, tc := range []struct {
-		cause  health.Cause
+		cause  healthcheck.Cause
 		agents []agentView
 		want   string
 	}{
-		{health.CauseTimeoutAtVIP, nil, lacks},
-		{health.CauseTimeoutAtVIP, agent("alive", false), lacks},
-		{health.CauseHostGone, agent("failed", true), "start 192.0.2.10, or restore its network"},
-		{health.CauseTimeoutAtVIP, agent("alive", true), rise},
-		{health.CauseTimeout, nil, rise},
-		{health.CauseRefused, nil, "start the program that serves port 80 on 192.0.2.10, or have it listen on 192.0.2.1 too; " +
+		{healthcheck.CauseTimeoutAtVIP, nil, lacks},
+		{healthcheck.CauseTimeoutAtVIP, agent("alive", false), lacks},
+		{healthcheck.CauseHostGone, agent("failed", true), "start 192.0.2.10, or restore its network"},
+		{healthcheck.CauseTimeoutAtVIP, agent("alive", true), rise},
+		{healthcheck.CauseTimeout, nil, rise},
+		{healthcheck.CauseRefused, nil, "start the program that serves port 80 on 192.0.2.10, or have it listen on 192.0.2.1 too; " +
 			"drover checks shows the probes"},
 	} {
 		v := &view{agents: tc.agents, health: health.View{svc.Key: {Servers: map[ipvs.DestKey]health.Verdict{
@@ -325,11 +327,11 @@ func TestAdviceForRefusedCheckOfOwnAddress(t *testing.T) {
 	}
 	svc := &f.Spec.Services[0]
 	const want = "start the program that serves port 80 on 192.0.2.10; drover checks shows the probes"
-	if got := new(view).remedy(svc, &svc.RealServers[0], health.CauseRefused); got != want {
+	if got := new(view).remedy(svc, &svc.RealServers[0], healthcheck.CauseRefused); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	svc.Checks[0].Port = 10256
-	if got := new(view).remedy(svc, &svc.RealServers[0], health.CauseRefused); !strings.Contains(got, "port 10256") {
+	if got := new(view).remedy(svc, &svc.RealServers[0], healthcheck.CauseRefused); !strings.Contains(got, "port 10256") {
 		t.Errorf("for a check of another port: %q", got)
 	}
 }

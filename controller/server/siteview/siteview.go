@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
 	"github.com/drover-lb/drover/controller"
@@ -109,7 +110,7 @@ func awaitStatus(ctx context.Context, get func(context.Context) (*controller.Sta
 }
 
 // Checks returns the state of the health checks.
-func (s *Reader) Checks(ctx context.Context) ([]health.Report, error) {
+func (s *Reader) Checks(ctx context.Context) ([]healthcheck.Report, error) {
 	st, err := s.director.Controller.Status(ctx)
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func (s *Reader) siteWithoutServices(ctx context.Context) (*verdict.Site, error)
 	if err != nil {
 		return nil, err
 	}
-	site := &verdict.Site{Local: verdict.LocalOf(st), Now: time.Now()}
+	site := &verdict.Site{Local: &st.Status, Now: time.Now()}
 	site.Cluster, err = s.ClusterWithoutChecks(ctx)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (s *Reader) Ready(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return verdict.Readiness(&verdict.Site{Cluster: c, Local: verdict.LocalOf(st)})
+	return verdict.Readiness(&verdict.Site{Cluster: c, Local: &st.Status})
 }
 
 // Watcher evaluates the verdict regularly.

@@ -5,15 +5,15 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/api/directorstatus"
 )
 
 // viewIndex indexes the lists of a [view] that grow with the site, and that it consults for each real server.
 type viewIndex struct {
 	agents   map[netip.Addr]*agentView
 	unready  map[agentVIP]*api.AgentVIP
-	errors   map[[2]string][]api.Reason         // by service and server
-	problems map[[2]string][]controller.Problem // by their names
+	errors   map[[2]string][]api.Reason             // by service and server
+	problems map[[2]string][]directorstatus.Problem // by their names
 }
 
 type agentVIP struct {
@@ -27,7 +27,7 @@ func (v *view) index() *viewIndex {
 		return v.indexed
 	}
 	x := &viewIndex{agents: make(map[netip.Addr]*agentView), unready: make(map[agentVIP]*api.AgentVIP),
-		errors: make(map[[2]string][]api.Reason), problems: make(map[[2]string][]controller.Problem)}
+		errors: make(map[[2]string][]api.Reason), problems: make(map[[2]string][]directorstatus.Problem)}
 	for i := range slices.Backward(v.agents) { // the first one with an address applies
 		a := &v.agents[i]
 		x.agents[a.agent.Address], x.agents[a.agent.SecondAddress] = a, a

@@ -9,6 +9,7 @@ import (
 	"github.com/osrg/gobgp/v4/api"
 
 	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
 )
 
@@ -32,7 +33,7 @@ func TestLostSessionGetsNewBFD(t *testing.T) {
 				s.server.ListBfdPeer(t.Context(), func(_ string, x *api.BfdPeerState) { packets = x.GetBfdAsync().GetTransmittedPackets() })
 				return packets
 			}
-			advertised := func() bool { return state(t, s).State == speaker.Established && paths(t, r)[vip.String()] == "65001" }
+			advertised := func() bool { return state(t, s).State == admin.Established && paths(t, r)[vip.String()] == "65001" }
 			within(t, func() (bool, any) { return advertised() && sent() >= 3, state(t, s) })
 			if err := r.DeletePeer(t.Context(), &api.DeletePeerRequest{Address: self.String()}); err != nil {
 				t.Fatal(err)

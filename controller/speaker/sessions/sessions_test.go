@@ -23,6 +23,7 @@ import (
 	"github.com/osrg/gobgp/v4/pkg/server"
 
 	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
@@ -141,7 +142,7 @@ func TestRoutersReceiveVIPs(t *testing.T) {
 			return have[vip.String()] == step.want && len(have) == len(step.routes), have
 		})
 	}
-	if st := state(t, s); st.State != speaker.Established || st.Why != "" {
+	if st := state(t, s); st.State != admin.Established || st.Why != "" {
 		t.Errorf("%+v", st)
 	}
 }
@@ -237,7 +238,7 @@ func TestRoutesOfEachRouter(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range list {
-		if p.State != speaker.Established || p.Lost > 0 || p.Advertised != 1 {
+		if p.State != admin.Established || p.Lost > 0 || p.Advertised != 1 {
 			t.Errorf("%+v", p)
 		}
 	}
@@ -299,7 +300,7 @@ func TestRouterIDIsKept(t *testing.T) {
 		within(t, func() (bool, any) {
 			id := ""
 			err := r.ListPeer(t.Context(), &api.ListPeerRequest{}, func(p *api.Peer) { id = p.GetState().GetRouterId() })
-			return err == nil && id == step.want && state(t, s).State == speaker.Established, id
+			return err == nil && id == step.want && state(t, s).State == admin.Established, id
 		})
 	}
 }
@@ -325,7 +326,7 @@ func TestConnectRetry(t *testing.T) {
 	apply(2) // otherwise the next attempt is in 10 minutes
 	within(t, func() (bool, any) { return paths(t, r)[vip.String()] != "", state(t, s) })
 	apply(7)
-	if x := state(t, s); x.State != speaker.Established || x.Lost != 0 {
+	if x := state(t, s); x.State != admin.Established || x.Lost != 0 {
 		t.Errorf("the session was interrupted: %+v", x)
 	}
 }
@@ -349,7 +350,7 @@ func TestDiagnoses(t *testing.T) {
 			}
 			within(t, func() (bool, any) {
 				st := state(t, s)
-				return st.State != speaker.Established && st.Why == tc.want, st
+				return st.State != admin.Established && st.Why == tc.want, st
 			})
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/osrg/gobgp/v4/api"
 
 	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
 )
 
@@ -50,13 +51,13 @@ func (s *Sessions) diagnose(p *speaker.Peer, x *speaker.PeerStatus) diagnosis {
 			return diagnosis{err.Error(), bgpconf.CauseUnreachable}
 		}
 	}
-	if err := s.failed[p.Address]; err != nil && x.State != speaker.Established {
+	if err := s.failed[p.Address]; err != nil && x.State != admin.Established {
 		return diagnosis{err.Error(), bgpconf.CauseLocalAddress}
 	}
 	total, recent, within, last := s.reasons.losses(p.Address.String(), time.Duration(holdTime(s.config, p))*time.Second)
 	x.Lost, x.Unstable = total, recent >= unstableFrom
 	now := diagnosis{}
-	if x.State != speaker.Established {
+	if x.State != admin.Established {
 		now = s.reasons.why(s.config, p)
 	}
 	switch {
@@ -66,7 +67,7 @@ func (s *Sessions) diagnose(p *speaker.Peer, x *speaker.PeerStatus) diagnosis {
 		}
 		now.text = fmt.Sprintf("lost %d times in %.0f minutes: %s", recent, within.Minutes(), now.text)
 		return now
-	case x.State != speaker.Established:
+	case x.State != admin.Established:
 		return now
 	case slices.Contains(s.withoutBFD, p.Address):
 		return diagnosis{fmt.Sprintf("BFD is off, because another program on this host uses its ports: the router would not detect a "+

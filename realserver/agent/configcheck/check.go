@@ -12,17 +12,16 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/phrase"
-	"github.com/drover-lb/drover/realserver"
-	"github.com/drover-lb/drover/realserver/load"
 )
 
 // MissingOnHost returns what this host lacks for a valid file, which may be intended for another host.
-func MissingOnHost(c *realserver.Config) (out []string) {
+func MissingOnHost(c *agentconf.Config) (out []string) {
 	add := func(what, why string) {
 		if why != "" {
 			out = append(out, what+": "+why)
@@ -42,12 +41,12 @@ func MissingOnHost(c *realserver.Config) (out []string) {
 	}
 	if l := c.Load; l != nil {
 		switch l.Source {
-		case load.Script:
+		case agentconf.LoadScript:
 			add("load", process.ProgramProblem(l.Command[0]))
 			if _, err := program.Credential(l.User, false); err != nil {
 				add("load", fmt.Sprintf("the program cannot be run as %q: %v", l.User, err))
 			}
-		case load.Pressure:
+		case agentconf.LoadPressure:
 			if _, err := os.Stat("/proc/pressure/cpu"); err != nil {
 				add("load", "this kernel has no pressure stall information: "+err.Error())
 			}
@@ -57,7 +56,7 @@ func MissingOnHost(c *realserver.Config) (out []string) {
 }
 
 // misplacedVIPs returns the VIPs on other interfaces, for which this host responds to ARP requests like a director.
-func misplacedVIPs(c *realserver.Config) (out []string) {
+func misplacedVIPs(c *agentconf.Config) (out []string) {
 	links, err := net.Interfaces()
 	if err != nil {
 		return []string{"the interfaces cannot be listed: " + err.Error()}
@@ -93,8 +92,8 @@ func misplacedVIPs(c *realserver.Config) (out []string) {
 }
 
 // Load reads a real server's file. The error is an [*process.ConfigError].
-func Load(path string) (*realserver.Config, error) {
-	cfg, err := realserver.Load(path)
+func Load(path string) (*agentconf.Config, error) {
+	cfg, err := agentconf.Load(path)
 	if err != nil {
 		return nil, &process.ConfigError{Err: err}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/director/internal/crosscheck"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -71,7 +71,7 @@ services:
 }
 
 func (s *testSite) restart(i int) {
-	s.d[i] = &testDirector{site: s, session: speaker.Established}
+	s.d[i] = &testDirector{site: s, session: admin.Established}
 	s.d[i].chooser = newChooser(fmt.Sprint("d", i), s.d[i])
 }
 

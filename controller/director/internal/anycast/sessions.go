@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // missingAfter is how long a session must be missing before it is reported. A speaker needs a few seconds to restart.
@@ -43,7 +44,7 @@ func (s *Sessions) Evaluate(st *speaker.Status, err error, now time.Time) {
 			continue // the current state of an unstable session is not significant
 		}
 		switch {
-		case p.State == speaker.Established:
+		case p.State == admin.Established:
 			s.setProblem(p.Address, "", now)
 		case p.Why != "":
 			s.setProblem(p.Address, p.Why, now)
@@ -63,7 +64,7 @@ func (s *Sessions) checkStability(p *speaker.PeerStatus) bool {
 		s.event(slog.LevelWarn, "the BGP session with router %s is unstable: %s", p.Address, p.Why)
 	case !p.Unstable && s.unstable[p.Address]:
 		delete(s.unstable, p.Address)
-		if p.State == speaker.Established {
+		if p.State == admin.Established {
 			s.event(slog.LevelInfo, "the BGP session with router %s is stable again", p.Address)
 			delete(s.reported, p.Address)
 		}

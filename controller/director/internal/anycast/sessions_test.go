@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // A session that is missing for longer than a speaker takes to restart is reported once, and so is its return.
@@ -29,16 +30,16 @@ func TestMissingSessions(t *testing.T) {
 	for range 9 {
 		evaluate("active", "active")
 	}
-	evaluate(speaker.Established, "active")
+	evaluate(admin.Established, "active")
 	for range 5 {
 		evaluate("active", "active") // briefly
 	}
-	evaluate(speaker.Established, speaker.Established)
+	evaluate(admin.Established, admin.Established)
 	for range 12 {
 		now = now.Add(time.Second)
 		s.Evaluate(nil, errors.New("no speaker answers"), now)
 	}
-	evaluate(speaker.Established, speaker.Established)
+	evaluate(admin.Established, admin.Established)
 	want := []string{"WARN no BGP session with router 10.0.0.2: connection refused", "INFO the BGP session with router 10.0.0.2 is established again",
 		"ERROR cannot advertise the VIPs over BGP: no speaker answers", "INFO drover-speaker responds again"}
 	if !slices.Equal(got, want) {
@@ -78,7 +79,7 @@ func TestUnstableSession(t *testing.T) {
 	})
 	p := speaker.PeerStatus{Address: netip.MustParseAddr("10.0.0.1")}
 	for i := range 100 {
-		p.State, p.Unstable, p.Why = speaker.Established, i >= 20 && i < 80, ""
+		p.State, p.Unstable, p.Why = admin.Established, i >= 20 && i < 80, ""
 		if i%10 < 3 && i < 50 {
 			p.State = "active"
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/speaker"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // AwaitSpeakerRestart waits for the turn of this host's speaker to restart. The turn lasts until the next speaker has its sessions back.
@@ -31,7 +32,7 @@ const routerDelay = 2 * time.Second
 // restored reports whether another speaker has replaced before, and advertises to the same routers.
 func restored(before, after *speaker.Status, now time.Time) bool {
 	missing := func(old speaker.PeerStatus) bool {
-		return old.State == speaker.Established && !slices.ContainsFunc(after.Peers, func(p speaker.PeerStatus) bool {
+		return old.State == admin.Established && !slices.ContainsFunc(after.Peers, func(p speaker.PeerStatus) bool {
 			return p.Address == old.Address && p.State == old.State && now.Sub(p.Since) >= routerDelay && p.Advertised >= min(old.Advertised, 1)
 		})
 	}

@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"net/netip"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/controller/health"
@@ -30,7 +30,7 @@ type Options struct {
 
 	// Leader is [store.Follower.Leader].
 	Leader func(ctx context.Context, wait bool) (name string, epoch uint64, err error)
-	Paths  func() (*spec.Spec, []controller.PathStatus) // [controller.Controller.Paths]
+	Paths  func() (*spec.Spec, []directorstatus.PathStatus) // [controller.Controller.Paths]
 
 	Members       func() []spec.Member               // of all pools
 	EmptyPools    func(*spec.Spec) map[string]string // pools without members, with explanations

@@ -3,6 +3,7 @@ package poolmembers
 import (
 	"slices"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
@@ -55,7 +56,7 @@ func (r *results) of(m *member) (e evidence) {
 
 func evidenceOf(v health.Verdict) evidence {
 	switch {
-	case v.Memory.Checks == health.Up, v.Cause == health.CauseOtherRole:
+	case v.Memory.Checks == health.Up, v.Cause == healthcheck.CauseOtherRole:
 		return passing
 	case v.State == health.Unknown, v.Kept:
 		return doubtful

@@ -12,11 +12,12 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -188,7 +189,7 @@ func (r *Checker) checked(s *spec.Spec, selected func(netip.Addr) bool) map[neti
 	if r.o.Checks == nil {
 		return nil
 	}
-	return contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] {
+	return contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck] {
 		return r.o.Checks.LastChecksOf(k, selected)
 	})
 }
@@ -200,7 +201,7 @@ type contact struct {
 }
 
 // contacts returns the latest results of the checks by server. It omits services whose checks can succeed without a reply.
-func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck]) map[netip.Addr]contact {
+func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck]) map[netip.Addr]contact {
 	out := make(map[netip.Addr]contact)
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -281,7 +282,7 @@ func (r *Checker) Absent(ctx context.Context, servers []netip.Addr) []netip.Addr
 }
 
 func respondsToPing(ctx context.Context, server netip.Addr) bool {
-	ping := health.Target{Check: spec.Check{Kind: spec.CheckICMP}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
+	ping := healthcheck.Target{Check: spec.Check{Kind: spec.CheckICMP}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
 	_, err := new(probe.Prober).Probe(ctx, ping, 0)
 	return err == nil
 }

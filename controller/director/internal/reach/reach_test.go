@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -42,8 +42,8 @@ func TestTargets(t *testing.T) {
 func TestChecksShowReachability(t *testing.T) {
 	server := ipvs.DestKey{Addr: netip.MustParseAddr("127.0.0.1"), Port: 80}
 	s := &spec.Spec{Services: []spec.Service{{Checks: []spec.Check{{Kind: spec.CheckTCP}}}}}
-	last := func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] {
-		return maps.All(map[ipvs.DestKey]health.LastCheck{server: {When: time.Now(), Replied: true}})
+	last := func(ipvs.Key) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck] {
+		return maps.All(map[ipvs.DestKey]healthcheck.LastCheck{server: {When: time.Now(), Replied: true}})
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // nothing can be sent

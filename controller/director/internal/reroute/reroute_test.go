@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -67,11 +67,11 @@ func TestCommandWaitsForTheSwitch(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				paths := func() (*spec.Spec, []controller.PathStatus) {
+				paths := func() (*spec.Spec, []directorstatus.PathStatus) {
 					if time.Since(began) < tt.applied {
 						return old, nil
 					}
-					return next, []controller.PathStatus{{Key: next.Services[0].Key, Name: "web", ServerName: "web1", From: "direct routing",
+					return next, []directorstatus.PathStatus{{Key: next.Services[0].Key, Name: "web", ServerName: "web1", From: "direct routing",
 						To: "ipip tunnel", Failure: "no reply", Switched: time.Since(began) >= tt.switched}}
 				}
 				got := strings.Join(Compare(old, next).Await(t.Context(), paths), "")
@@ -91,15 +91,15 @@ func TestTunnelsInUseAreAnnounced(t *testing.T) {
 	oldGUE := ipvs.Destination{Forward: ipvs.Tunnel, TunnelType: ipvs.TunnelGUE, TunnelPort: 6080}
 	for _, tt := range []struct {
 		name, inForce, applied string
-		changes                []controller.PathStatus
+		changes                []directorstatus.PathStatus
 		want                   string
 		pending                int
 	}{
 		{"unchanged", gre, gre, nil, "gre ", 0},
 		{"the controller lacks the change", direct, gre, nil, "gre ", 0},
 		{"the controller lacks the new tunnel", gre, direct, nil, "gre ", 1},
-		{"before the switch", gre, gre, []controller.PathStatus{{Old: oldGUE}}, "gre gue ", 1},
-		{"connections remain", direct, direct, []controller.PathStatus{{Old: oldGUE, Switched: true}}, "gue ", 0},
+		{"before the switch", gre, gre, []directorstatus.PathStatus{{Old: oldGUE}}, "gre gue ", 1},
+		{"connections remain", direct, direct, []directorstatus.PathStatus{{Old: oldGUE, Switched: true}}, "gue ", 0},
 		{"no connection remains", direct, direct, nil, "", 0},
 		{"GRE gets checksums", direct + ", forwarding: tunnel, tunnel: {type: gre, checksum: true}", gre, nil, "gretrue ", 1},
 	} {

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/drover-lb/drover/api/healthcheck"
+	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
@@ -26,7 +26,7 @@ func runOnce(ctx context.Context, t *clusterconf.Tracker) error {
 	if t.AwaitClose {
 		return awaitClose(ctx, t)
 	}
-	target := health.Target{Check: spec.CheckOf(t.Check), Place: spec.Place{To: t.Target}}
+	target := healthcheck.Target{Check: spec.CheckOf(t.Check), Place: spec.Place{To: t.Target}}
 	target.Check.Timeout = t.Timeout
 	_, err := new(probe.Prober).Probe(ctx, target, 0)
 	return err
@@ -40,7 +40,7 @@ func awaitClose(ctx context.Context, t *clusterconf.Tracker) error {
 		return errno
 	}
 	if err != nil {
-		return &health.TimeoutError{After: t.Timeout}
+		return &healthcheck.TimeoutError{After: t.Timeout}
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Now()) })()
@@ -54,5 +54,5 @@ func awaitClose(ctx context.Context, t *clusterconf.Tracker) error {
 // declined reports whether a run has failed with a response of the checked program, or with an exit status.
 func declined(err error) bool {
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	return ok && exit.Exited() || health.Declined(err)
+	return ok && exit.Exited() || healthcheck.Declined(err)
 }
