@@ -5,7 +5,9 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Cluster is the state of a cluster, as known to a director. Durations are in seconds.
@@ -19,21 +21,21 @@ type Cluster struct {
 	Started     time.Time            `json:"started"`
 	Maintenance bool                 `json:"maintenance"`
 	Fence       string               `json:"fence"` // how the kernel enforces the lease, or why it does not
-	Spec        Spec                 `json:"spec"`
+	Spec        gossip.Spec          `json:"spec"`
 	Groups      []Group              `json:"groups"`
 	Members     []Member             `json:"members"`
-	Sync        SyncReport           `json:"sync"`
+	Sync        gossip.SyncReport    `json:"sync"`
 	Checks      []healthcheck.Report `json:"checks"`
 	Drains      []DrainedServer      `json:"drains,omitempty"`
 	Notify      []notify.Status      `json:"notify,omitempty"`
 	Warnings    []string             `json:"warnings,omitempty"` // the texts of Problems
-	Problems    []Problem            `json:"problems,omitempty"` // that the reporting director has found in its cluster
+	Problems    []problem.Problem    `json:"problems,omitempty"` // that the reporting director has found in its cluster
 
-	Directors []string  `json:"directors,omitempty"` // the configured ones
-	BGPVIPs   []string  `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp
-	Claims    []Claim   `json:"claims,omitempty"`
-	Trackers  []Tracker `json:"trackers,omitempty"` // of all live directors
-	Hooks     []Hook    `json:"role_hooks,omitempty"`
+	Directors []string        `json:"directors,omitempty"` // the configured ones
+	BGPVIPs   []string        `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp
+	Claims    []Claim         `json:"claims,omitempty"`
+	Trackers  []admin.Tracker `json:"trackers,omitempty"` // of all live directors
+	Hooks     []admin.Hook    `json:"role_hooks,omitempty"`
 	// Differences and Access are about the files that each live director keeps itself.
 	Differences []Difference    `json:"differences,omitempty"`
 	Access      []AccessProblem `json:"access_problems,omitempty"`
@@ -161,12 +163,12 @@ type Member struct {
 	MissingModules []string `json:"missing_modules,omitempty"`
 	// PreemptionWaits has the reasons why a director does not preempt active ones of lower priority yet.
 	PreemptionWaits []gossip.PreemptionWait `json:"preemption_waits,omitempty"`
-	Spec            *Spec                   `json:"spec,omitempty"`
-	Agent           *Agent                  `json:"agent,omitempty"`
-	Conns           *Conns                  `json:"connections,omitempty"`
-	Sync            *SyncReport             `json:"sync,omitempty"`
+	Spec            *gossip.Spec            `json:"spec,omitempty"`
+	Agent           *gossip.Agent           `json:"agent,omitempty"`
+	Conns           *gossip.Conns           `json:"connections,omitempty"`
+	Sync            *gossip.SyncReport      `json:"sync,omitempty"`
 	// Distributor is set only for distributors.
-	Distributor *Distributing `json:"distributor,omitempty"`
+	Distributor *gossip.Distributing `json:"distributor,omitempty"`
 	// Behind is set for a standby director that lacks synchronised connections: they would break if it became active now.
 	Behind bool `json:"behind,omitempty"`
 	// Incomplete is set for a director that is still fetching entries of an active one, even if their counts are close.
@@ -179,7 +181,7 @@ type Member struct {
 	// Leaving is set for a director that is being removed from the voters, or has been.
 	Leaving bool `json:"leaving,omitempty"`
 	// Routing is set for directors with anycast VIPs.
-	Routing *Routing `json:"routing,omitempty"`
+	Routing *gossip.Routing `json:"routing,omitempty"`
 }
 
 // Maintenance excludes a director from the election, or includes it again.

@@ -10,22 +10,14 @@ import (
 	"net/url"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
-// MaxBody limits the size of a request and a response, in bytes.
-const MaxBody = apiconn.MaxBody
-
 // MaxSpec limits the size of a replicated specification, in bytes: about 150,000 real servers.
 const MaxSpec = 8 << 20
-
-// DefaultSocket is the path of a director's socket unless its file specifies another one.
-const DefaultSocket = spec.DefaultSocket
-
-// ErrNoDirector is returned if no director responded.
-type ErrNoDirector = apiconn.NoResponseError
 
 // AgentSocket is the socket of a real server's agent, for its status and, on a voter, for restart requests.
 const AgentSocket = "/run/drover/realserver.sock"
@@ -51,7 +43,7 @@ func NewClient(where string) (*Client, error) { return Connect(where, apiconn.Cr
 // The credentials are only used for the latter.
 func Connect(where string, credentials apiconn.Credentials) (*Client, error) {
 	if where == "" {
-		where = DefaultSocket
+		where = spec.DefaultSocket
 	}
 	return connect(where, Daemon(where), credentials)
 }
@@ -100,10 +92,10 @@ func (c *Client) Version(ctx context.Context, version string) (*Entry, error) {
 }
 
 // Do sends in as JSON unless it is nil, and decodes the response into out unless that is nil. ctx limits the wait. An error
-// is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [Change] that a director may
+// is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [admin.Change] that a director may
 // have received, the error is always an [*Error] with its outcome. Over HTTPS, that applies to every request that changes something.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
-	_, handover := in.(Handover)
+	_, handover := in.(gossip.Handover)
 	r := apiconn.Request{Method: method, Path: path}
 	r.Change = handover || isChange(in) || c.Remote() && method != http.MethodGet && !isDryRun(in)
 	if in != nil {
@@ -117,13 +109,13 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		if isChange(in) {
 			return admin.UnknownOutcome(unknown.Err)
 		}
-		return &Error{Status: http.StatusServiceUnavailable, Outcome: Unknown, Text: fmt.Sprintf("%v; drover status shows the state", err)}
+		return &admin.Error{Status: http.StatusServiceUnavailable, Outcome: admin.Unknown, Text: fmt.Sprintf("%v; drover status shows the state", err)}
 	}
 	refused, ok := errors.AsType[*apiconn.ResponseError](err)
 	if !ok {
 		return err
 	}
-	e := new(Error)
+	e := new(admin.Error)
 	_ = json.Unmarshal(refused.Body, e) // it may be the response of another program
 	e.Status, e.Text = refused.Status, refused.Text
 	if isChange(in) {

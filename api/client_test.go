@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -61,7 +63,7 @@ func TestDo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []*Client{overTCP, overSocket} {
-		var e Event
+		var e admin.Event
 		if err := c.Do(t.Context(), "PUT", "/v1/x?after=3", Maintenance{On: true}, &e); err != nil || e.Seq != 7 || e.Kind != "PUT /v1/x?after=3" || e.Text != `{"on":true}` {
 			t.Errorf("%+v, %v", e, err)
 		}
@@ -97,8 +99,8 @@ func TestErrorResponses(t *testing.T) {
 			w.WriteHeader(tc.status)
 			io.WriteString(w, tc.body)
 		})
-		err := c.Do(t.Context(), "GET", "/", nil, new(Event))
-		var e *Error
+		err := c.Do(t.Context(), "GET", "/", nil, new(admin.Event))
+		var e *admin.Error
 		if !errors.As(fmt.Errorf("wrapped: %w", err), &e) || e.Status != tc.status || e.Conflict() != tc.conflict {
 			t.Errorf("%d %s: %#v", tc.status, tc.body, err)
 			continue
@@ -106,7 +108,7 @@ func TestErrorResponses(t *testing.T) {
 		if got := strings.ReplaceAll(err.Error(), s.URL+"/", "URL"); got != tc.want {
 			t.Errorf("%d %s: %q, want %q", tc.status, tc.body, got, tc.want)
 		}
-		var none *ErrNoDirector
+		var none *apiconn.NoResponseError
 		if errors.As(err, &none) {
 			t.Errorf("%d: treated as a missing response", tc.status)
 		}
@@ -141,7 +143,7 @@ func TestNoDirector(t *testing.T) {
 		{over, hung, enough, "no response from the director at " + hungAt.URL + "/: enough"},
 	} {
 		err := tc.c.Do(tc.ctx, "GET", "/v1/cluster", nil, new(Cluster))
-		var none *ErrNoDirector
+		var none *apiconn.NoResponseError
 		if !errors.As(err, &none) || !errors.Is(err, tc.cause) || !strings.HasPrefix(err.Error(), tc.prefix) {
 			t.Errorf("got %v, want %s%v", err, tc.prefix, tc.cause)
 		}
@@ -153,12 +155,12 @@ func TestNoDirector(t *testing.T) {
 
 func TestInvalidResponses(t *testing.T) {
 	// Leading white space gives a valid response any length.
-	for length, good := range map[int]bool{MaxBody: true, MaxBody + 1: false} {
+	for length, good := range map[int]bool{apiconn.MaxBody: true, apiconn.MaxBody + 1: false} {
 		c, s := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, strings.Repeat(" ", length-2)+"{}")
 		})
 		err := c.Do(t.Context(), "GET", "/", nil, new(Cluster))
-		if want := fmt.Sprintf("the response of %s exceeds %d bytes", s.URL+"/", MaxBody); good != (err == nil) || !good && err.Error() != want {
+		if want := fmt.Sprintf("the response of %s exceeds %d bytes", s.URL+"/", apiconn.MaxBody); good != (err == nil) || !good && err.Error() != want {
 			t.Errorf("%d bytes: %v", length, err)
 		}
 	}

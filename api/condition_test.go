@@ -1,6 +1,10 @@
 package api
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/drover-lb/drover/internal/admin"
+)
 
 func TestConditionOf(t *testing.T) {
 	check, written := Reason{Source: "check"}, Reason{Source: "specification"}
@@ -10,21 +14,21 @@ func TestConditionOf(t *testing.T) {
 		server Server
 		want   Condition
 	}{
-		{"in service", Server{State: In}, Serving},
-		{"it only fails a check on trial", Server{State: In, Health: "down", Reasons: code(ReasonUnproven)}, Serving},
-		{"panic mode", Server{State: In, Health: "down"}, Kept},
-		{"clients cannot reach it", Server{State: In, Reasons: code(ReasonUnreachable)}, Kept},
-		{"it is down, and has weight 0", Server{State: Drained, Health: "down"}, Failed},
+		{"in service", Server{State: admin.In}, Serving},
+		{"it only fails a check on trial", Server{State: admin.In, Health: "down", Reasons: code(ReasonUnproven)}, Serving},
+		{"panic mode", Server{State: admin.In, Health: "down"}, Kept},
+		{"clients cannot reach it", Server{State: admin.In, Reasons: code(ReasonUnreachable)}, Kept},
+		{"it is down, and has weight 0", Server{State: admin.Drained, Health: "down"}, Failed},
 		{"it is missing", Server{State: Out}, Failed},
 		{"the agent of a listed server has left", Server{State: Out, Listed: true, Reasons: code(ReasonLeft)}, Failed},
 		{"a member has left", Server{State: Out, Reasons: code(ReasonLeft)}, Withdrawn},
-		{"it is drained, and down", Server{State: Drained, Health: "down", Drain: new(Drain)}, Withdrawn},
+		{"it is drained, and down", Server{State: admin.Drained, Health: "down", Drain: new(Drain)}, Withdrawn},
 		{"a replica", Server{State: Out, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
-		{"a replica that is still in the kernel", Server{State: In, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
-		{"its check assigns weight 0", Server{State: Drained, Reasons: code(ReasonIdle)}, Idle},
-		{"its first check is pending", Server{State: Drained, Reasons: []Reason{check}}, Waiting},
-		{"it would keep weight 0 after that check", Server{State: Drained, Reasons: []Reason{check, written}}, Withdrawn},
-		{"no reason", Server{State: Drained}, Withdrawn},
+		{"a replica that is still in the kernel", Server{State: admin.In, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
+		{"its check assigns weight 0", Server{State: admin.Drained, Reasons: code(ReasonIdle)}, Idle},
+		{"its first check is pending", Server{State: admin.Drained, Reasons: []Reason{check}}, Waiting},
+		{"it would keep weight 0 after that check", Server{State: admin.Drained, Reasons: []Reason{check, written}}, Withdrawn},
+		{"no reason", Server{State: admin.Drained}, Withdrawn},
 	} {
 		svc := Service{Servers: []Server{tc.server}}
 		svc.SetConditions()

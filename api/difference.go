@@ -1,5 +1,7 @@
 package api
 
+import "github.com/drover-lb/drover/internal/access"
+
 // Difference is a subject, such as the users, that must be equal on all directors, but is not.
 type Difference struct {
 	Subject string `json:"subject"`
@@ -19,9 +21,5 @@ type Copy struct {
 // AccessProblem is a problem in the certificate, client_ca or users of a director's API.
 type AccessProblem struct {
 	Node string `json:"node"`
-	Text string `json:"text"`
-	// Notice is set if all users still have the intended access.
-	Notice bool `json:"notice,omitempty"`
-	// Certificate identifies the certificate whose validity is the problem. That degrades the verdict even if Notice is set.
-	Certificate string `json:"certificate,omitempty"`
+	access.Problem
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Distributor is the response of a distributor to GET /v1/status.
@@ -23,9 +24,9 @@ type Distributor struct {
 	Warnings []string `json:"warnings,omitempty"`
 	Notices  []string `json:"notices,omitempty"` // problems that do not affect the verdict
 	// Failing has the routes and real servers whose requests fail.
-	Failing []Problem `json:"failing,omitempty"`
+	Failing []problem.Problem `json:"failing,omitempty"`
 	// Problems has certificates, checks that cannot run, and faults of the process. Warnings repeats their texts.
-	Problems []Problem `json:"problems,omitempty"`
+	Problems []problem.Problem `json:"problems,omitempty"`
 	// UnusedPools has the pools to which nothing sends requests.
 	UnusedPools []string `json:"unused_pools,omitempty"`
 	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
@@ -108,16 +109,7 @@ type DrainResult struct {
 // Certificates is the response of a distributor to GET /v1/certificates.
 type Certificates struct {
 	Served []Certificate `json:"served"`
-	Orders []Order       `json:"acme"`
-}
-
-// Order is the state of a name for which a distributor obtains certificates by ACME.
-type Order struct {
-	Name     string    `json:"name"`
-	Expires  time.Time `json:"expires,omitzero"` // zero if none has been issued
-	Next     time.Time `json:"next_order"`
-	Ordering bool      `json:"ordering,omitempty"`
-	Error    string    `json:"error,omitempty"` // of the last order
+	Orders []admin.Order `json:"acme"`
 }
 
 // RetryOrders is the body of POST /v1/certificates/retry.

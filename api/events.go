@@ -1,5 +1,7 @@
 package api
 
+import "github.com/drover-lb/drover/internal/admin"
+
 // ClusterEvents has the events of all directors.
 type ClusterEvents struct {
 	Events []NodeEvent `json:"events"` // oldest first, by the clocks of their directors
@@ -12,5 +14,5 @@ type ClusterEvents struct {
 // NodeEvent is an event with the director that recorded it.
 type NodeEvent struct {
 	Node string `json:"node,omitempty"`
-	Event
+	admin.Event
 }

@@ -7,14 +7,8 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 )
 
-// NoVersion is the condition of a change that applies only if there is no specification yet.
-const NoVersion = admin.NoVersion
-
-// Unknown is the outcome of a change that may have been made.
-const Unknown = admin.Unknown
-
 // Condition returns the IfVersion of a change that is based on this document. It is never empty, which would mean no condition.
-func (d *Document) Condition() string { return cmp.Or(d.Version, NoVersion) }
+func (d *Document) Condition() string { return cmp.Or(d.Version, admin.NoVersion) }
 
 // Lineage returns the newest version of a history and those on which it is based, newest first. It ends where one of them is missing,
 // unless only drains are.
@@ -36,7 +30,7 @@ func Lineage(history []Entry) []Entry {
 // isChange reports whether the body of a request changes the specification.
 func isChange(body any) bool {
 	switch body.(type) {
-	case Change, *Change, admin.Revert, ServerDrain, *ServerDrain:
+	case admin.Change, *admin.Change, admin.Revert, admin.ServerDrain, *admin.ServerDrain:
 		return !isDryRun(body)
 	}
 	return false
@@ -45,15 +39,15 @@ func isChange(body any) bool {
 // isDryRun reports whether the body of a request only asks for the effects of a change.
 func isDryRun(body any) bool {
 	switch c := body.(type) {
-	case Change:
+	case admin.Change:
 		return c.DryRun
 	case admin.Revert:
 		return c.DryRun
-	case *Change:
+	case *admin.Change:
 		return c.DryRun
-	case ServerDrain:
+	case admin.ServerDrain:
 		return c.DryRun
-	case *ServerDrain:
+	case *admin.ServerDrain:
 		return c.DryRun
 	case DrainRequest:
 		return c.DryRun

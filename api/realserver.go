@@ -12,7 +12,7 @@ type RealServer struct {
 	Started       time.Time `json:"started"`
 	Name          string    `json:"name,omitempty"` // in the cluster
 	SettingsError string    `json:"settings_error,omitempty"`
-	Agent
+	gossip.Agent
 	// Directors are the directors of the cluster, as seen by this host.
 	Directors []NodeState `json:"directors,omitempty"`
 	// Reported has the problems that the agent reports to them.

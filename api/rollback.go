@@ -6,9 +6,9 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 )
 
-// Rollback describes the body of a rollback to the exact content of a version, which is a [Change] that needs no content.
+// Rollback describes the body of a rollback to the exact content of a version, which is a [admin.Change] that needs no content.
 type Rollback struct {
-	Change
+	admin.Change
 	Content string `json:"content,omitempty" doc:"Ignored."`
 }
 
@@ -19,8 +19,8 @@ const (
 )
 
 // RollBack undoes the latest change or restores a version, without restarting the drains of commands.
-func (c *Client) RollBack(ctx context.Context, q admin.Revert) (*Changed, error) {
-	out := new(Changed)
+func (c *Client) RollBack(ctx context.Context, q admin.Revert) (*admin.Changed, error) {
+	out := new(admin.Changed)
 	return out, c.orTooOld(ctx, c.Do(ctx, "POST", "/v1/rollback", q, out))
 }
 

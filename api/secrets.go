@@ -3,11 +3,12 @@ package api
 import (
 	"encoding/json"
 
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/secrets"
 )
 
 // HideSecrets removes the secrets from the differences and the plan.
-func HideSecrets(c *Changed) {
+func HideSecrets(c *admin.Changed) {
 	for i, line := range c.Changes {
 		c.Changes[i] = secrets.HideLines(line)
 	}

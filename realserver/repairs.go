@@ -4,15 +4,9 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-)
 
-// Repair is a change by another program that the agent has reverted.
-type Repair struct {
-	When time.Time `json:"when"`
-	What string    `json:"what"` // a description for users
-	// VIP is the affected address; invalid if the change affected the whole host.
-	VIP netip.Addr `json:"vip,omitzero"`
-}
+	"github.com/drover-lb/drover/internal/admin"
+)
 
 const (
 	// maxRepairs is the number of repairs that are kept.
@@ -22,8 +16,8 @@ const (
 )
 
 // addRepair appends a repair, unless the same one was recorded within repairGap. The newest is last.
-func addRepair(list []Repair, vip netip.Addr, what string, now time.Time) []Repair {
-	i := slices.IndexFunc(list, func(r Repair) bool { return r.What == what })
+func addRepair(list []admin.Repair, vip netip.Addr, what string, now time.Time) []admin.Repair {
+	i := slices.IndexFunc(list, func(r admin.Repair) bool { return r.What == what })
 	switch {
 	case i >= 0 && now.Sub(list[i].When) < repairGap:
 		return list
@@ -32,5 +26,5 @@ func addRepair(list []Repair, vip netip.Addr, what string, now time.Time) []Repa
 	case len(list) == maxRepairs:
 		list = slices.Delete(list, 0, 1)
 	}
-	return append(list, Repair{now, what, vip})
+	return append(list, admin.Repair{now, what, vip})
 }

@@ -118,7 +118,7 @@ func (d *Daemon) postChange(t *testing.T, user string, in any) (status int, out 
 	if err == nil {
 		err = c.Do(t.Context(), http.MethodPost, "/change", in, &out)
 	}
-	if refused, ok := errors.AsType[*api.Error](err); ok {
+	if refused, ok := errors.AsType[*admin.Error](err); ok {
 		return refused.Status, out
 	}
 	if err != nil {

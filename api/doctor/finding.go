@@ -120,3 +120,9 @@ func quote(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// Examination is the result of drover doctor on one host.
+type Examination struct {
+	Findings []Finding `json:"findings"`
+	Missed   []string  `json:"not_looked_at,omitempty"` // what could not be checked
+}

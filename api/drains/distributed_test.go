@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
+	"github.com/drover-lb/drover/cluster/gossip"
 )
 
 func TestDistributorName(t *testing.T) {
@@ -17,8 +18,8 @@ func TestDistributorName(t *testing.T) {
 		t.Fatal(err)
 	}
 	members := []api.Member{
-		{Name: "web1", Agent: &api.Agent{Pool: "app", Address: netip.MustParseAddr("10.0.0.11")}},
-		{Name: "db1", Agent: &api.Agent{Pool: "db", Address: netip.MustParseAddr("10.0.0.12")}},
+		{Name: "web1", Agent: &gossip.Agent{Pool: "app", Address: netip.MustParseAddr("10.0.0.11")}},
+		{Name: "db1", Agent: &gossip.Agent{Pool: "db", Address: netip.MustParseAddr("10.0.0.12")}},
 	}
 	for server, want := range map[string]string{"web1": "web1", "10.0.0.11": "web1", "old": "old", "10.0.0.9": "old", "10.0.0.9:81": "", "db1": "", "10.0.0.12": ""} {
 		if got := strings.Join(DistributorNames(&f.Spec.Distribution, members, edit.ParseServer(server)), " "); got != want {
@@ -28,7 +29,7 @@ func TestDistributorName(t *testing.T) {
 }
 
 func TestProgressOfDistributors(t *testing.T) {
-	c := api.Cluster{Spec: api.Spec{Version: "1.2"}, Members: []api.Member{{Name: "d1", State: "alive"}}}
+	c := api.Cluster{Spec: gossip.Spec{Version: "1.2"}, Members: []api.Member{{Name: "d1", State: "alive"}}}
 	expect := func(text string, open bool) {
 		t.Helper()
 		if got, o := Progress(&c, []string{"web1"}); got != text || o != open {
@@ -36,9 +37,9 @@ func TestProgressOfDistributors(t *testing.T) {
 		}
 	}
 	expect("", false)
-	l1, l2 := &api.Distributing{Version: "1.1"}, &api.Distributing{Version: "1.2", Busy: map[string]int{"web1": 2}}
+	l1, l2 := &gossip.Distributing{Version: "1.1"}, &gossip.Distributing{Version: "1.2", Busy: map[string]int{"web1": 2}}
 	c.Members = append(c.Members, api.Member{Name: "l1", State: "alive", Distributor: l1}, api.Member{Name: "l2", State: "alive", Distributor: l2},
-		api.Member{Name: "l3", State: "failed", Distributor: &api.Distributing{Version: "1.0"}})
+		api.Member{Name: "l3", State: "failed", Distributor: &gossip.Distributing{Version: "1.0"}})
 	expect("the drain has not reached l1 yet", true)
 	l1.Version = "1.2"
 	expect("the distributors have 2 active requests", true)
@@ -76,7 +77,7 @@ func TestDrainWaitsForStickySessions(t *testing.T) {
 	var c api.Cluster
 	c.Spec.Version, c.Members = "1.1", make([]api.Member, 1)
 	c.Members[0].State = "alive"
-	c.Members[0].Distributor = &api.Distributing{Version: "1.1", Sessions: map[string]time.Time{"web1/10.0.0.1": time.Now()}}
+	c.Members[0].Distributor = &gossip.Distributing{Version: "1.1", Sessions: map[string]time.Time{"web1/10.0.0.1": time.Now()}}
 	for name, want := range map[string]bool{"web1": true, "web2": false} {
 		if text, open := Progress(&c, []string{name}); open != want {
 			t.Errorf("%s: got %q", name, text)

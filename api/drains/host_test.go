@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
@@ -36,7 +37,7 @@ pools:
 `
 
 func TestDrainOfHost(t *testing.T) {
-	members := []api.Member{{Name: "web1", Agent: &api.Agent{Address: netip.MustParseAddr("10.0.0.1")}}}
+	members := []api.Member{{Name: "web1", Agent: &gossip.Agent{Address: netip.MustParseAddr("10.0.0.1")}}}
 	apply := func(text string, q Request) (string, string, error) {
 		change, err := q.Edit(t.Context(), staticDirector{}, members, &api.Document{})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -22,8 +23,8 @@ func Pools(configs []distconf.Pool, drained []string, members []api.Member) (out
 		add := func(s *distconf.Server, address string, listed bool) {
 			x := api.Server{Name: s.Name, Server: address, Weight: uint32(s.Weight), Listed: listed, Forward: "proxy"}
 			x.State, x.Reasons = distributedState(drained, members, p.Name, s.Name, s.Weight == 0)
-			if x.State == api.In {
-				pool.State = api.In
+			if x.State == admin.In {
+				pool.State = admin.In
 			}
 			pool.Servers = append(pool.Servers, x)
 		}
@@ -46,21 +47,21 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 	case slices.Contains(drained, server):
 		why := []api.Reason{{Source: "specification", Text: "it is drained", Change: "drover server undrain " + server}}
 		if n, sessions := remainingWork(members, []string{server}); n > 0 || !sessions.IsZero() {
-			return api.Draining, why
+			return admin.Draining, why
 		}
-		return api.Drained, why
+		return admin.Drained, why
 	case m >= 0 && members[m].Agent.Draining && !weightless && servesAt(members, pool, server):
-		return api.In, []api.Reason{{Source: "agent", Text: LastResortText}}
+		return admin.In, []api.Reason{{Source: "agent", Text: LastResortText}}
 	case m >= 0 && members[m].Agent.Draining:
-		return api.Drained, []api.Reason{{Source: "agent", Text: "its agent is being stopped"}}
+		return admin.Drained, []api.Reason{{Source: "agent", Text: "its agent is being stopped"}}
 	case weightless:
-		return api.Drained, []api.Reason{{Source: "specification", Text: "its weight is 0"}}
+		return admin.Drained, []api.Reason{{Source: "specification", Text: "its weight is 0"}}
 	}
 	against, atAll := outAt(members, pool+"/"+server)
 	if atAll {
 		return api.Out, against
 	}
-	return api.In, against
+	return admin.In, against
 }
 
 // LastResortText is the reason why a member serves although its agent has requested a drain.
@@ -101,7 +102,7 @@ func outAt(members []api.Member, server string) (why []api.Reason, atAll bool) {
 }
 
 // stateAt returns the state of POOL/SERVER at a distributor. A host name has the state of its first address that is not up, if any.
-func stateAt(d *api.Distributing, server string) string {
+func stateAt(d *gossip.Distributing, server string) string {
 	first := ""
 	for name := range d.Out {
 		if rest, ok := strings.CutPrefix(name, server); ok && (rest == "" || rest[0] == '/') && (first == "" || name < first) {

@@ -10,11 +10,12 @@ import (
 	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Report is the progress of a drain, and where it applies. Start with [NewReport].
 type Report struct {
-	api.DrainProgress
+	admin.DrainProgress
 	Services    []*api.Service // those in which the server is drained
 	Distributed []string       // the drained names of the server in pools of distributors
 
@@ -29,10 +30,10 @@ type undrained struct {
 }
 
 // NewReport returns the report of a server that is listed nowhere.
-func NewReport() Report { return Report{DrainProgress: api.DrainProgress{State: api.In}} }
+func NewReport() Report { return Report{DrainProgress: admin.DrainProgress{State: admin.In}} }
 
 // severity orders the states of a drain: the highest one is the state of the whole.
-var severity = map[string]int{api.In: 0, api.Drained: 1, api.Draining: 2, api.Expired: 3}
+var severity = map[string]int{admin.In: 0, admin.Drained: 1, admin.Draining: 2, admin.Expired: 3}
 
 func (r *Report) add(state, text string) {
 	if severity[state] > severity[r.State] {
@@ -53,7 +54,7 @@ func (r *Report) AddServer(svc *api.Service, x *api.Server) {
 		r.Services = append(r.Services, svc)
 	case svc.State == api.Standby:
 		r.undrained = append(r.undrained, undrained{svc, name + " is not in service: no director is active", false})
-	case x.State == api.In && x.Health != "down":
+	case x.State == admin.In && x.Health != "down":
 		r.undrained = append(r.undrained, undrained{svc, name + " is in service", true})
 	default:
 		r.undrained = append(r.undrained, undrained{svc, name + " is not in service: " + whyOut(x), false})
@@ -68,8 +69,8 @@ func whyOut(x *api.Server) string {
 }
 
 // Result returns the progress. Without a drain, it describes the return to service in the services and pools that are visible.
-func (r *Report) Result(visible func(*api.Service) bool) *api.DrainProgress {
-	if r.State != api.In {
+func (r *Report) Result(visible func(*api.Service) bool) *admin.DrainProgress {
+	if r.State != admin.In {
 		return &r.DrainProgress
 	}
 	var texts []string
@@ -79,7 +80,7 @@ func (r *Report) Result(visible func(*api.Service) bool) *api.DrainProgress {
 			texts, in = append(texts, x.text), in && x.in
 		}
 	}
-	return &api.DrainProgress{State: api.In, Text: strings.Join(texts, "; "), InService: in && len(texts) > 0}
+	return &admin.DrainProgress{State: admin.In, Text: strings.Join(texts, "; "), InService: in && len(texts) > 0}
 }
 
 // Progress returns the progress of the drain that q has started or ended. s is the specification in force.
@@ -108,11 +109,11 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 
 // withRequested corrects the state of a real server whose requested drain has not reached the reconcile loop yet.
 func withRequested(x *api.Server, requested spec.Drain) *api.Server {
-	if !requested.On || x.Drain != nil && (x.Drain.State != api.Expired || !extends(requested, x.Drain)) {
+	if !requested.On || x.Drain != nil && (x.Drain.State != admin.Expired || !extends(requested, x.Drain)) {
 		return x
 	}
 	out := *x
-	out.Drain = &api.Drain{State: api.Draining, Text: "the director has not counted its connections yet"}
+	out.Drain = &api.Drain{State: admin.Draining, Text: "the director has not counted its connections yet"}
 	return &out
 }
 
@@ -132,11 +133,11 @@ func (r *Report) addDistributors(s *spec.Spec, cluster *api.Cluster, names []str
 	}
 	switch text, open := Progress(cluster, r.Distributed); {
 	case open:
-		r.add(api.Draining, text)
+		r.add(admin.Draining, text)
 	case text != "":
-		r.add(api.Drained, text)
-	case r.State == api.In:
-		r.add(api.Draining, "no distributor is running")
+		r.add(admin.Drained, text)
+	case r.State == admin.In:
+		r.add(admin.Draining, "no distributor is running")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -19,25 +20,25 @@ func TestReturnToServiceAtDistributors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	current := api.Distributing{Version: "1.2"}
-	down := func(server string) api.Distributing {
-		return api.Distributing{Version: "1.2", Out: map[string]string{server: "down"}}
+	current := gossip.Distributing{Version: "1.2"}
+	down := func(server string) gossip.Distributing {
+		return gossip.Distributing{Version: "1.2", Out: map[string]string{server: "down"}}
 	}
 	for _, tc := range []struct {
 		name, server string
-		distributors []api.Distributing
+		distributors []gossip.Distributing
 		want         string
 	}{
-		{"all send requests", "web1", []api.Distributing{current, current}, "app/web1 is in service"},
+		{"all send requests", "web1", []gossip.Distributing{current, current}, "app/web1 is in service"},
 		{"none runs", "web1", nil, "app/web1 is not in service: no distributor is running"},
-		{"one lags", "web1", []api.Distributing{current, {Version: "1.1"}}, "app/web1 is not in service: the change has not reached l1 yet"},
-		{"down at one", "web1", []api.Distributing{current, down("app/web1")}, "app/web1 is not in service: its checks fail at l1"},
-		{"another is down", "web1", []api.Distributing{down("app/web10")}, "app/web1 is in service"},
-		{"host name", "dns1", []api.Distributing{down("app/dns1/10.0.0.7")}, "app/dns1 is not in service: its checks fail at l0"},
-		{"unknown server", "web2", []api.Distributing{current}, ""},
+		{"one lags", "web1", []gossip.Distributing{current, {Version: "1.1"}}, "app/web1 is not in service: the change has not reached l1 yet"},
+		{"down at one", "web1", []gossip.Distributing{current, down("app/web1")}, "app/web1 is not in service: its checks fail at l1"},
+		{"another is down", "web1", []gossip.Distributing{down("app/web10")}, "app/web1 is in service"},
+		{"host name", "dns1", []gossip.Distributing{down("app/dns1/10.0.0.7")}, "app/dns1 is not in service: its checks fail at l0"},
+		{"unknown server", "web2", []gossip.Distributing{current}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cluster := &api.Cluster{Spec: api.Spec{Version: "1.2"}}
+			cluster := &api.Cluster{Spec: gossip.Spec{Version: "1.2"}}
 			for i := range tc.distributors {
 				cluster.Members = append(cluster.Members, api.Member{Name: fmt.Sprint("l", i), State: "alive", Distributor: &tc.distributors[i]})
 			}
@@ -53,8 +54,8 @@ func TestReturnToServiceAtDistributors(t *testing.T) {
 // Until the reconcile loop has the longer deadline of a repeated drain, it still reports that the old one has passed.
 func TestLongerDeadlineIsNotExpired(t *testing.T) {
 	since := time.Now().Add(-time.Minute)
-	server := &api.Server{Drain: &api.Drain{State: api.Expired, Since: since, Until: new(since.Add(time.Second))}}
-	for deadline, want := range map[time.Duration]string{time.Second: api.Expired, time.Hour: api.Draining, 0: api.Draining} {
+	server := &api.Server{Drain: &api.Drain{State: admin.Expired, Since: since, Until: new(since.Add(time.Second))}}
+	for deadline, want := range map[time.Duration]string{time.Second: admin.Expired, time.Hour: admin.Draining, 0: admin.Draining} {
 		requested := spec.Drain{On: true, DrainPolicy: spec.DrainPolicy{Deadline: deadline}}
 		if got := withRequested(server, requested).Drain.State; got != want {
 			t.Errorf("deadline %s: got %s, want %s", deadline, got, want)

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/textfile"
 )
@@ -60,21 +61,21 @@ func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFu
 	}
 }
 
-var errLongBody = admin.Refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", api.MaxBody)
+var errLongBody = admin.Refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", apiconn.MaxBody)
 
 // DecodeBody decodes the JSON body of a request.
 func DecodeBody(r *http.Request, out any) error {
-	if r.ContentLength > api.MaxBody {
+	if r.ContentLength > apiconn.MaxBody {
 		return errLongBody
 	}
-	b, err := io.ReadAll(io.LimitReader(r.Body, api.MaxBody+1))
+	b, err := io.ReadAll(io.LimitReader(r.Body, apiconn.MaxBody+1))
 	if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return admin.Refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", long.Limit)
 	}
 	if err != nil {
 		return admin.WithNotMade(err)
 	}
-	if len(b) > api.MaxBody {
+	if len(b) > apiconn.MaxBody {
 		return errLongBody
 	}
 	b, err = textfile.Decode(b) // encoding/json would replace invalid UTF-8

@@ -14,6 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 func request(h http.Handler, method, target, content string) (status int, response string) {
@@ -31,15 +32,15 @@ func TestRespond(t *testing.T) {
 		{fmt.Errorf("not done: %w", admin.Refuse(http.StatusNotFound, "no such group")), 404},
 		{errors.Join(errors.New("first"), admin.Refuse(http.StatusServiceUnavailable, "second")), 503},
 		{errors.New("plain"), 500},
-		{&api.Error{Text: "without a status"}, 500},
+		{&admin.Error{Text: "without a status"}, 500},
 		// The status from another director may be invalid, for which the HTTP library would panic.
-		{&api.Error{Status: 7, Text: "x"}, 500},
-		{&api.Error{Status: -1, Text: "x"}, 500},
-		{&api.Error{Status: 200, Text: "x"}, 500},
-		{&api.Error{Status: 100000, Text: "x"}, 500},
+		{&admin.Error{Status: 7, Text: "x"}, 500},
+		{&admin.Error{Status: -1, Text: "x"}, 500},
+		{&admin.Error{Status: 200, Text: "x"}, 500},
+		{&admin.Error{Status: 100000, Text: "x"}, 500},
 	} {
 		status, got := request(respond(func(context.Context, *http.Request) (any, error) { return nil, tc.err }), "GET", "/", "")
-		want, _ := json.Marshal(api.Error{Text: tc.err.Error()})
+		want, _ := json.Marshal(admin.Error{Text: tc.err.Error()})
 		if status != tc.status || got != string(want) {
 			t.Errorf("%v: %d %s, want %d %s", tc.err, status, got, tc.status, want)
 		}
@@ -75,14 +76,14 @@ func TestDecodeBody(t *testing.T) {
 		{strings.NewReader("{\"what\": \"gr\xfcn\"}"), "400 the request body is not valid JSON: line 1: is not UTF-8: save the file as UTF-8"},
 		{strings.NewReader("{\"on\": true}\n\x00\x00"), "400 the request body is not valid JSON: line 2: has a zero byte"},
 		{strings.NewReader("\xff\xfe{\x00}\x00\n"), "400 the request body is not valid JSON: line 1: has half a character of UTF-16"},
-		{strings.NewReader(strings.Repeat(" ", api.MaxBody-12) + `{"on": true}`), ""},
-		{strings.NewReader(strings.Repeat(" ", api.MaxBody-11) + `{"on": true}`),
-			fmt.Sprintf("413 the request body exceeds the limit of %d bytes", api.MaxBody)},
+		{strings.NewReader(strings.Repeat(" ", apiconn.MaxBody-12) + `{"on": true}`), ""},
+		{strings.NewReader(strings.Repeat(" ", apiconn.MaxBody-11) + `{"on": true}`),
+			fmt.Sprintf("413 the request body exceeds the limit of %d bytes", apiconn.MaxBody)},
 	} {
 		var m api.Maintenance
 		err := DecodeBody(httptest.NewRequest("POST", "/", tc.content), &m)
 		got := ""
-		var e *api.Error
+		var e *admin.Error
 		if errors.As(err, &e) {
 			got = fmt.Sprintf("%d %s", e.Status, e.Text)
 		}

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -51,7 +50,7 @@ func (t Table) WithDocument(info Info) Table {
 	serve := func(w http.ResponseWriter, _ *http.Request) {
 		doc, err := t.OpenAPI(info)
 		if err != nil {
-			WriteJSON(w, http.StatusInternalServerError, api.Error{Text: err.Error()})
+			WriteJSON(w, http.StatusInternalServerError, admin.Error{Text: err.Error()})
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -92,7 +91,7 @@ func (t Table) OpenAPI(info Info) ([]byte, error) {
 		}
 		paths[path][strings.ToLower(method)] = t[i].operation(s)
 	}
-	failure := object{"description": errorDoc, "content": jsonContent(s.of(reflect.TypeFor[api.Error]()))}
+	failure := object{"description": errorDoc, "content": jsonContent(s.of(reflect.TypeFor[admin.Error]()))}
 	about := "The API of a " + info.Daemon + ". Its socket, " + info.Socket + ", serves every route without credentials. "
 	components := object{"schemas": s.named, "responses": object{"Error": failure}}
 	doc := object{"openapi": "3.1.0", "paths": paths, "components": components}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
@@ -202,12 +201,12 @@ func (r Roles) join(separator string) string {
 }
 
 func reject(w http.ResponseWriter, status int, format string, args ...any) {
-	WriteJSON(w, status, api.Error{Text: fmt.Sprintf(format, args...), Outcome: admin.NotMade})
+	WriteJSON(w, status, admin.Error{Text: fmt.Sprintf(format, args...), Outcome: admin.NotMade})
 }
 
 // Forbid returns the error for a request whose content exceeds the role of u. what completes "may not".
 func Forbid(u *access.User, what string, args ...any) error {
-	return &api.Error{Status: http.StatusForbidden, Outcome: admin.NotMade,
+	return &admin.Error{Status: http.StatusForbidden, Outcome: admin.NotMade,
 		Text: fmt.Sprintf("%s has the role %s, and may not %s", u.Name, u.Grant(), fmt.Sprintf(what, args...))}
 }
 

@@ -120,6 +120,7 @@ var schemaPrefixes = map[string]string{
 	"agentconf":      "Realserver",
 	"api":            "",
 	"directorstatus": "Controller",
+	"doctor":         "",
 	"gossip":         "",
 	"healthcheck":    "Health",
 	"problem":        "",

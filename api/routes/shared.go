@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 )
@@ -67,7 +68,7 @@ func PageLink(login func(who string) (string, error)) Route {
 }
 
 // Restart returns the route that admits one voter at a time to a rolling restart.
-func Restart(await func(context.Context) (api.RestartTurn, error)) Route {
+func Restart(await func(context.Context) (gossip.RestartTurn, error)) Route {
 	return Route{Pattern: "POST /v1/restart", ID: "awaitRestart", Roles: SocketOnly, Handler: WithoutBody(await),
 		Doc: "Wait until this voter may restart\nAn agent that does not vote returns 404, and may restart at any time."}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestLostMajority(t *testing.T) {
@@ -19,7 +20,7 @@ func TestLostMajority(t *testing.T) {
 		t.Errorf("the outage is dated %s, want %s", since, g.VacantSince)
 	}
 	const want = "1 of 3 voters respond: an active director needs 2"
-	if !slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return Sentence(&p) == want }) {
+	if !slices.ContainsFunc(v.Problems, func(p problem.Problem) bool { return Sentence(&p) == want }) {
 		t.Errorf("got %+v, want %q", v.Problems, want)
 	}
 }

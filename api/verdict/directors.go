@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -196,7 +197,7 @@ func (s *Site) ignoresVotes(voter string) bool {
 	})
 }
 
-func checkHooks(r *report, node string, hooks []api.Hook) {
+func checkHooks(r *report, node string, hooks []admin.Hook) {
 	for _, h := range hooks {
 		if h.Error != "" {
 			r.add(problem.HookFailed, problem.Details{Node: node,

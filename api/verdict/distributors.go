@@ -194,7 +194,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 }
 
 // OfDistributor returns the verdict on one distributor.
-func OfDistributor(d *api.Distributor) api.Verdict {
+func OfDistributor(d *api.Distributor) admin.Verdict {
 	var r report
 	serving, servers := 0, 0
 	for i := range d.Pools {
@@ -273,7 +273,7 @@ func PoolState(p *admin.BalanceStatus) gossip.PoolState {
 }
 
 // Annotate adds a problem to the reasons of the pool or real server that it names.
-func Annotate(pools []api.Service, p *api.Problem) {
+func Annotate(pools []api.Service, p *problem.Problem) {
 	why := api.Reason{Source: api.SourceClients, Code: api.ReasonImpaired, Text: Sentence(p), Change: p.Fix}
 	i := slices.IndexFunc(pools, func(s api.Service) bool { return s.Name == p.Pool })
 	if i < 0 {

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestHostFiles(t *testing.T) {
@@ -16,11 +18,11 @@ func TestHostFiles(t *testing.T) {
 		cluster     api.Cluster
 		state, text string
 	}{
-		"files are being copied": {differ(10-1, false), api.Healthy, different},
-		"lasting difference":     {differ(10, false), api.Degraded, different},
-		"optional difference":    {differ(10, true), api.Healthy, different},
-		"invalid line":           {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Text: "users:2"}}}, api.Degraded, "d3: users:2"},
-		"expiry":                 {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Text: "soon", Notice: true}}}, api.Healthy, "d3: soon"},
+		"files are being copied": {differ(10-1, false), admin.Healthy, different},
+		"lasting difference":     {differ(10, false), admin.Degraded, different},
+		"optional difference":    {differ(10, true), admin.Healthy, different},
+		"invalid line":           {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Problem: access.Problem{Text: "users:2"}}}}, admin.Degraded, "d3: users:2"},
+		"expiry":                 {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Problem: access.Problem{Text: "soon", Notice: true}}}}, admin.Healthy, "d3: soon"},
 	} {
 		var r report
 		(&Site{Cluster: &tc.cluster}).checkHostFiles(&r)

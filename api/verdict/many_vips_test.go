@@ -6,13 +6,14 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestAnycastVIPsAreListedWithLinearWork(t *testing.T) {
 	const n = 500
 	m := api.Member{Name: "d1"}
-	m.Routing = &api.Routing{Routers: []api.Router{{State: admin.Established}}}
+	m.Routing = &gossip.Routing{Routers: []gossip.Router{{State: admin.Established}}}
 	s := Site{Cluster: &api.Cluster{Members: []api.Member{m}}, Local: new(directorstatus.Status)}
 	for a := netip.MustParseAddr("10.1.0.1"); len(s.Local.VIPs) < n; a = a.Next() {
 		m.Routing.VIPs, s.Cluster.BGPVIPs = append(m.Routing.VIPs, a), append(s.Cluster.BGPVIPs, a.String())

@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
 // OfRealServer returns the verdict on one real server, according to its agent.
-func OfRealServer(s *api.RealServer) api.Verdict {
+func OfRealServer(s *api.RealServer) admin.Verdict {
 	var r report
 	ready := 0
 	for _, v := range s.VIPs {
@@ -30,7 +30,7 @@ func OfRealServer(s *api.RealServer) api.Verdict {
 	own := Site{Cluster: &api.Cluster{Reported: slices.Clone(s.Reported)}}
 	for i := range s.Reported {
 		if s.Reported[i].Is(problem.PoolUnused) { // only here, because a site may have spare pools
-			own.Cluster.Reported[i].Severity = gossip.Degraded
+			own.Cluster.Reported[i].Severity = problem.Degraded
 		}
 	}
 	own.checkReported(&r)

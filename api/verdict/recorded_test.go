@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/golden"
 )
@@ -16,8 +17,8 @@ import (
 func TestRecordedSites(t *testing.T) {
 	const dir = "../web/testdata"
 	for name, want := range map[string]string{
-		"calm": api.Healthy, "alone": api.Healthy, "empty": api.Degraded, "routers": api.Degraded,
-		"takeover": api.Critical, "down": api.Critical, "pool-down": api.Critical,
+		"calm": admin.Healthy, "alone": admin.Healthy, "empty": admin.Degraded, "routers": admin.Degraded,
+		"takeover": admin.Critical, "down": admin.Critical, "pool-down": admin.Critical,
 	} {
 		var parts struct {
 			Cluster  *api.Cluster

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -16,7 +17,7 @@ import (
 const DirectorTopic = "director"
 
 // OfDirector returns the problems that only a director itself can see: in its file, its kernel and its role hooks.
-func OfDirector(node string, l *directorstatus.Status, hooks []api.Hook) []problem.Problem {
+func OfDirector(node string, l *directorstatus.Status, hooks []admin.Hook) []problem.Problem {
 	var r report
 	checkLocal(&r, node, l, problem.TableUnreachable)
 	checkHooks(&r, node, hooks)
@@ -125,7 +126,7 @@ func (s *Site) markOutages(vips []VIP) {
 	for i := range vips {
 		v := &vips[i]
 		for j := range s.Cluster.Reported {
-			if x := &s.Cluster.Reported[j]; x.Total && x.VIP == v.Address && s.severityOf(x) == api.Critical {
+			if x := &s.Cluster.Reported[j]; x.Total && x.VIP == v.Address && s.severityOf(x) == admin.Critical {
 				v.Outage = cmp.Or(x.Summary, x.Text, x.Code)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-func reportFrom(s *Site, node, topic string, problems ...gossip.Problem) {
+func reportFrom(s *Site, node, topic string, problems ...problem.Problem) {
 	for _, p := range problems {
 		s.Cluster.Reported = append(s.Cluster.Reported, gossip.Reported{Node: node, Topic: topic, Problem: p})
 	}
@@ -21,21 +21,21 @@ func reportFrom(s *Site, node, topic string, problems ...gossip.Problem) {
 func TestReportedProblems(t *testing.T) {
 	for _, c := range []struct {
 		name, node string
-		severity   gossip.Severity
+		severity   problem.Severity
 		vip        string
 		want       string
 		served     bool
 	}{
-		{"critical", "w", gossip.Critical, "", "critical x", true},
-		{"notice", "w", gossip.Notice, "", "healthy", true},
+		{"critical", "w", problem.Critical, "", "critical x", true},
+		{"notice", "w", problem.Notice, "", "healthy", true},
 		{"a severity of a later version", "w", "serious", "", "degraded x", true},
-		{"on the active director", "d1", gossip.CriticalIfActive, "192.0.2.10", "critical x", false},
-		{"on the standby", "d2", gossip.CriticalIfActive, "192.0.2.10", "degraded x", true},
-		{"for the VIP of another director", "d1", gossip.CriticalIfActive, "192.0.2.11", "degraded x", true},
+		{"on the active director", "d1", problem.CriticalIfActive, "192.0.2.10", "critical x", false},
+		{"on the standby", "d2", problem.CriticalIfActive, "192.0.2.10", "degraded x", true},
+		{"for the VIP of another director", "d1", problem.CriticalIfActive, "192.0.2.11", "degraded x", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := healthySite()
-			reportFrom(s, c.node, "test", gossip.Problem{Code: "x", Severity: c.severity, VIP: c.vip, Total: true})
+			reportFrom(s, c.node, "test", problem.Problem{Code: "x", Severity: c.severity, VIP: c.vip, Total: true})
 			v := Of(s)
 			if got := codes(v); got != c.want || strings.HasPrefix(v.Counts, "1 of 1 VIP") != c.served {
 				t.Errorf("got %q with %q, want %q and served=%t", got, v.Counts, c.want, c.served)
@@ -52,12 +52,12 @@ func TestProblemsOfAnotherDirector(t *testing.T) {
 	for _, c := range []struct {
 		name, active string
 		local        directorstatus.Status
-		hooks        []api.Hook
+		hooks        []admin.Hook
 		want         string
 	}{
 		{"none", "d2", directorstatus.Status{}, nil, "healthy"},
 		{"a rejected file", "d1", directorstatus.Status{File: directorstatus.FileStatus{Rejected: "line 3"}}, nil, "degraded configuration_rejected"},
-		{"a failed hook", "d2", directorstatus.Status{}, []api.Hook{{Error: "exit status 1"}}, "degraded hook_failed"},
+		{"a failed hook", "d2", directorstatus.Status{}, []admin.Hook{{Error: "exit status 1"}}, "degraded hook_failed"},
 		{"a filter of the active director", "d2", directorstatus.Status{Problems: unmarked}, nil, "critical clients_dropped"},
 		{"a filter of the standby", "d1", directorstatus.Status{Problems: unmarked}, nil, "degraded clients_dropped"},
 	} {
@@ -86,7 +86,7 @@ func TestCommonProblemIsListedOnce(t *testing.T) {
 func TestDetectedProblemCountsAfterItsGrace(t *testing.T) {
 	for age, want := range map[time.Duration]string{9 * time.Second: "healthy", 10 * time.Second: "degraded directors_differ"} {
 		s := healthySite()
-		s.Cluster.Problems = []api.Problem{problem.DirectorsDiffer.New(problem.Details{Node: "d2", Since: s.Now.Add(-age)})}
+		s.Cluster.Problems = []problem.Problem{problem.DirectorsDiffer.New(problem.Details{Node: "d2", Since: s.Now.Add(-age)})}
 		if got := codes(Of(s)); got != want {
 			t.Errorf("after %s: got %q, want %q", age, got, want)
 		}
@@ -96,7 +96,7 @@ func TestDetectedProblemCountsAfterItsGrace(t *testing.T) {
 func TestUnusedPoolIsANotice(t *testing.T) {
 	dead := []admin.BalanceServerStatus{{Name: "a", State: "down"}}
 	d := api.Distributor{Pools: []admin.BalanceStatus{{Name: "blue", Servers: dead}}, UnusedPools: []string{"blue"}}
-	if v := OfDistributor(&d); v.State != api.Healthy || len(v.Problems) == 0 {
+	if v := OfDistributor(&d); v.State != admin.Healthy || len(v.Problems) == 0 {
 		t.Errorf("got %+v, want only notices", v)
 	}
 	d.Pools = append(d.Pools, admin.BalanceStatus{Name: "green", Servers: append(dead, admin.BalanceServerStatus{Name: "b", State: "up"})})

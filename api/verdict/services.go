@@ -8,13 +8,14 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/health/risefall"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Serves reports whether the clients of a service are served.
 func Serves(s *api.Service) bool {
-	return s.State == api.In && s.Count(api.Serving) > 0 && blocker(s) == nil
+	return s.State == admin.In && s.Count(api.Serving) > 0 && blocker(s) == nil
 }
 
 // blocker returns the reason why clients do not reach the real servers of a service; nil if there is none.
@@ -33,7 +34,7 @@ func blocker(s *api.Service) *api.Reason {
 func failsClients(s *api.Service) bool {
 	why := blocker(s)
 	seenByClients := why != nil && why.Source == api.SourceClients
-	return seenByClients && s.State == api.In && s.Count(api.Serving) > 0
+	return seenByClients && s.State == admin.In && s.Count(api.Serving) > 0
 }
 
 // checkReach evaluates whether an active director reaches any real server, which only matters for services without checks.
@@ -120,7 +121,7 @@ func (t *Tally) addFailures(svc *api.Service, serves bool) (down bool) {
 		if why := d.Undetected(); why != nil && why.Source == api.SourceClients {
 			continue
 		}
-		if d.State == api.In && d.Health != risefall.Down.String() && serves { // it gets its share of the clients
+		if d.State == admin.In && d.Health != risefall.Down.String() && serves { // it gets its share of the clients
 			t.report.add(problem.ServerUnreachable, failureOf(svc, d))
 		} else {
 			t.report.addOnce(problem.ServerDown, failureOf(svc, d))

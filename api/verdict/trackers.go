@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -45,7 +46,7 @@ func (s *Site) checkTrackers(r *report) {
 func (s *Site) hasFitStandby(g *api.Group) bool {
 	return slices.ContainsFunc(s.Cluster.Members, func(m api.Member) bool {
 		return m.Role == "director" && m.State == alive && m.Name != g.Active &&
-			!slices.ContainsFunc(s.Cluster.Trackers, func(t api.Tracker) bool { return t.Director == m.Name && t.Fails(g.Name) && !t.OtherRole })
+			!slices.ContainsFunc(s.Cluster.Trackers, func(t admin.Tracker) bool { return t.Director == m.Name && t.Fails(g.Name) && !t.OtherRole })
 	})
 }
 
@@ -74,7 +75,7 @@ func (s *Site) markDeadPorts(vips []VIP) {
 
 // deadPort returns the tracker of a port of a VIP without services that fails on its holder, unless the VIP is about to move to a
 // better director; nil if there is none.
-func (s *Site) deadPort(vip string) *api.Tracker {
+func (s *Site) deadPort(vip string) *admin.Tracker {
 	if len(s.Cluster.Trackers) == 0 {
 		return nil
 	}
@@ -84,7 +85,7 @@ func (s *Site) deadPort(vip string) *api.Tracker {
 	}
 	g := &s.Cluster.Groups[i]
 	ports := s.portsOf(vip, g)
-	j := slices.IndexFunc(s.Cluster.Trackers, func(t api.Tracker) bool {
+	j := slices.IndexFunc(s.Cluster.Trackers, func(t admin.Tracker) bool {
 		retrying := t.State == string(gossip.TrackerStarting) && t.Reason != "" && (t.Groups == nil || slices.Contains(t.Groups, g.Name))
 		return t.Director == g.Active && slices.Contains(ports, s.portOf(&t)) && (t.Fails(g.Name) && !t.Required || retrying)
 	})
@@ -111,8 +112,8 @@ func (s *Site) portsOf(vip string, g *api.Group) []uint16 {
 }
 
 // portOf returns the local port that a tracker checks on any director, because earlier versions do not announce it; 0 if there is none.
-func (s *Site) portOf(t *api.Tracker) uint16 {
-	if i := slices.IndexFunc(s.Cluster.Trackers, func(o api.Tracker) bool { return o.Name == t.Name && o.Port != 0 }); t.Port == 0 && i >= 0 {
+func (s *Site) portOf(t *admin.Tracker) uint16 {
+	if i := slices.IndexFunc(s.Cluster.Trackers, func(o admin.Tracker) bool { return o.Name == t.Name && o.Port != 0 }); t.Port == 0 && i >= 0 {
 		return s.Cluster.Trackers[i].Port
 	}
 	return t.Port

@@ -7,37 +7,38 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestFloatingAddress(t *testing.T) {
-	port := func(director, state string) api.Tracker {
-		return api.Tracker{Director: director, Name: "proxy", Weight: 1, Port: 443, State: state}
+	port := func(director, state string) admin.Tracker {
+		return admin.Tracker{Director: director, Name: "proxy", Weight: 1, Port: 443, State: state}
 	}
-	uplink := func(director string) api.Tracker {
-		return api.Tracker{Director: director, Name: "uplink", Weight: 1, State: "failing"}
+	uplink := func(director string) admin.Tracker {
+		return admin.Tracker{Director: director, Name: "uplink", Weight: 1, State: "failing"}
 	}
 	retry := port("d1", "starting")
 	retry.Reason = "connection refused"
 	old := port("d1", "failing")
 	old.Port = 0
-	replica := api.Tracker{Director: "d2", Name: "primary", Required: true, State: "failing", OtherRole: true}
+	replica := admin.Tracker{Director: "d2", Name: "primary", Required: true, State: "failing", OtherRole: true}
 	for _, c := range []struct {
 		name     string
-		trackers []api.Tracker
+		trackers []admin.Tracker
 		standby  gossip.Code
 		want     string
 	}{
-		{"the port fails everywhere", []api.Tracker{port("d1", "failing"), port("d2", "failing")}, "", "critical port_down tracker_fails"},
-		{"the holder is of an earlier version", []api.Tracker{old, port("d2", "failing")}, "", "critical port_down tracker_fails"},
-		{"the address is about to move", []api.Tracker{port("d1", "failing"), port("d2", "passing")}, "", "degraded tracker_fails"},
-		{"the port only works in maintenance", []api.Tracker{port("d1", "failing"), port("d2", "passing")}, gossip.InMaintenance,
+		{"the port fails everywhere", []admin.Tracker{port("d1", "failing"), port("d2", "failing")}, "", "critical port_down tracker_fails"},
+		{"the holder is of an earlier version", []admin.Tracker{old, port("d2", "failing")}, "", "critical port_down tracker_fails"},
+		{"the address is about to move", []admin.Tracker{port("d1", "failing"), port("d2", "passing")}, "", "degraded tracker_fails"},
+		{"the port only works in maintenance", []admin.Tracker{port("d1", "failing"), port("d2", "passing")}, gossip.InMaintenance,
 			"critical port_down standby_unavailable tracker_fails"},
-		{"another tracker fails everywhere", []api.Tracker{uplink("d1"), uplink("d2")}, "", "degraded tracker_fails"},
-		{"a cold standby", []api.Tracker{port("d1", "passing"), port("d2", "idle")}, "", "healthy"},
-		{"the program is starting", []api.Tracker{port("d1", "starting"), port("d2", "idle")}, "", "degraded handover"},
-		{"it is starting after failures everywhere", []api.Tracker{retry, port("d2", "failing")}, "",
+		{"another tracker fails everywhere", []admin.Tracker{uplink("d1"), uplink("d2")}, "", "degraded tracker_fails"},
+		{"a cold standby", []admin.Tracker{port("d1", "passing"), port("d2", "idle")}, "", "healthy"},
+		{"the program is starting", []admin.Tracker{port("d1", "starting"), port("d2", "idle")}, "", "degraded handover"},
+		{"it is starting after failures everywhere", []admin.Tracker{retry, port("d2", "failing")}, "",
 			"critical port_down handover tracker_fails"},
-		{"a replica", []api.Tracker{replica}, gossip.OtherRole, "healthy"},
+		{"a replica", []admin.Tracker{replica}, gossip.OtherRole, "healthy"},
 		{"a failed replica", nil, gossip.HostFault, "degraded standby_unavailable"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -47,7 +48,7 @@ func TestFloatingAddress(t *testing.T) {
 				s.Cluster.Members[1].Ineligible = map[string]gossip.Ineligibility{"default": {Code: c.standby, Text: "a reason"}}
 			}
 			v := Of(s)
-			if got := codes(v); got != c.want || strings.HasPrefix(v.Counts, "0 of 1 VIP") != (v.State == api.Critical) {
+			if got := codes(v); got != c.want || strings.HasPrefix(v.Counts, "0 of 1 VIP") != (v.State == admin.Critical) {
 				t.Errorf("got %q with %q, want %q", got, v.Counts, c.want)
 			}
 		})
@@ -74,7 +75,7 @@ func TestOnlyThePortOfAnAddressIsCritical(t *testing.T) {
 			s.Services.Services, s.Cluster.UsedPorts = nil, map[string][]uint16{s.Cluster.Groups[0].VIPs[0]: c.used}
 			for _, director := range []string{"d1", "d2"} {
 				for _, port := range c.tracked {
-					x := api.Tracker{Director: director, Name: fmt.Sprint("port-", port), Weight: 1, Port: port, State: "passing"}
+					x := admin.Tracker{Director: director, Name: fmt.Sprint("port-", port), Weight: 1, Port: port, State: "passing"}
 					if port == c.failing {
 						x.State = "failing"
 					}
@@ -89,7 +90,7 @@ func TestOnlyThePortOfAnAddressIsCritical(t *testing.T) {
 }
 
 func TestServiceThatSelectsARole(t *testing.T) {
-	up := api.Server{Listed: true, State: api.In, Health: "up"}
+	up := api.Server{Listed: true, State: admin.In, Health: "up"}
 	replica := api.Server{Listed: true, State: api.Out, Health: "down", Reasons: []api.Reason{{Code: api.ReasonOtherRole}}}
 	failed := api.Server{Listed: true, State: api.Out, Health: "down"}
 	for _, c := range []struct {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -31,7 +32,7 @@ type Site struct {
 func (s *Site) age(t time.Time) time.Duration { return s.Now.Sub(t).Round(time.Second) }
 
 // Of returns the verdict on a site.
-func Of(s *Site) api.Verdict {
+func Of(s *Site) admin.Verdict {
 	if s.Tally == nil {
 		s = new(*s)
 		s.Tally = new(Tally)
@@ -58,20 +59,20 @@ func Of(s *Site) api.Verdict {
 	v := r.verdict(s.counts(vips))
 	switch {
 	case !s.Local.Ready:
-		v.State, v.Summary = api.Undetermined, "starting"
+		v.State, v.Summary = admin.Undetermined, "starting"
 	case s.Cluster.SpecUnknown != "":
-		v.State, v.Summary = api.Undetermined, s.Cluster.SpecUnknown
+		v.State, v.Summary = admin.Undetermined, s.Cluster.SpecUnknown
 	}
 	return v
 }
 
 // Unavailable returns the verdict on a daemon whose state cannot be determined.
-func Unavailable(err error) api.Verdict {
-	return api.Verdict{State: api.Undetermined, Summary: phrase.Cause(err), Problems: []api.Problem{}}
+func Unavailable(err error) admin.Verdict {
+	return admin.Verdict{State: admin.Undetermined, Summary: phrase.Cause(err), Problems: []problem.Problem{}}
 }
 
 // Text returns the state of a verdict with its summary, such as "degraded: 1 real server out".
-func Text(v *api.Verdict) string {
+func Text(v *admin.Verdict) string {
 	if v.Summary == "" {
 		return v.State
 	}
@@ -79,10 +80,10 @@ func Text(v *api.Verdict) string {
 }
 
 // CountProblems counts the problems that affect a verdict, by code and severity.
-func CountProblems(v *api.Verdict) map[[2]string]float64 {
+func CountProblems(v *admin.Verdict) map[[2]string]float64 {
 	out := make(map[[2]string]float64)
 	for i := range v.Problems {
-		if p := &v.Problems[i]; p.Severity != api.Notice {
+		if p := &v.Problems[i]; p.Severity != admin.Notice {
 			out[[2]string{p.Code, string(p.Severity)}]++
 		}
 	}
@@ -92,16 +93,16 @@ func CountProblems(v *api.Verdict) map[[2]string]float64 {
 // Color returns the ANSI colour of a state.
 func Color(state string) string {
 	switch state {
-	case api.Healthy:
+	case admin.Healthy:
 		return "32"
-	case api.Critical:
+	case admin.Critical:
 		return "31"
 	}
 	return "33"
 }
 
 // Sentence returns a problem with its cause.
-func Sentence(p *api.Problem) string {
+func Sentence(p *problem.Problem) string {
 	if p.Cause == "" {
 		return p.Text
 	}
@@ -114,7 +115,7 @@ func restoreServers(name string) string {
 }
 
 // FixOf returns what to do about a problem; "" if that is unknown. It completes the fixes that only say where to look, or are missing.
-func FixOf(p *api.Problem) string {
+func FixOf(p *problem.Problem) string {
 	switch vague := p.Fix == "" || p.Fix == api.SeeChecks; {
 	case vague && p.Is(problem.PoolImpaired) && p.Server != "":
 		return fmt.Sprintf("repair %s (see drover explain %s), or run drover server drain %[1]s", p.Server, p.Pool)
@@ -135,12 +136,12 @@ func FixOf(p *api.Problem) string {
 }
 
 // InTables reports whether a problem only repeats the state of a real server, and needs no fix.
-func InTables(p *api.Problem) bool {
+func InTables(p *problem.Problem) bool {
 	return p.Is(problem.Remark) && p.Server != ""
 }
 
 // ConcernsElection reports whether epochs, leases and votes can explain a problem.
-func ConcernsElection(p api.Problem) bool {
+func ConcernsElection(p problem.Problem) bool {
 	return p.Is(problem.VIPDown, problem.TwoActive, problem.NoActive, problem.Handover, problem.StandbyUnavailable, problem.QuorumAtRisk,
 		problem.FailoverAtRisk, problem.WithoutMajority)
 }
@@ -165,7 +166,7 @@ func (s *Site) counts(vips []VIP) string {
 
 // report collects problems.
 type report struct {
-	problems []api.Problem
+	problems []problem.Problem
 	kinds    []*problem.Kind        // of each problem
 	servers  map[[2]string]repeated // see addOnce
 }
@@ -203,13 +204,13 @@ func (r *report) addOnce(k *problem.Kind, p problem.Details) {
 }
 
 // verdict returns the state that follows from the most severe problems, and summarises them.
-func (r *report) verdict(counts string) api.Verdict {
-	v := api.Verdict{State: api.Healthy, Counts: counts, Problems: append([]api.Problem{}, r.problems...)}
+func (r *report) verdict(counts string) admin.Verdict {
+	v := admin.Verdict{State: admin.Healthy, Counts: counts, Problems: append([]problem.Problem{}, r.problems...)}
 	problem.Sort(v.Problems)
 	for i := range v.Problems {
 		v.Problems[i].Summary = "" // the verdict has one for all
 	}
-	if len(v.Problems) == 0 || v.Problems[0].Severity == api.Notice {
+	if len(v.Problems) == 0 || v.Problems[0].Severity == admin.Notice {
 		return v
 	}
 	v.State = string(v.Problems[0].Severity)

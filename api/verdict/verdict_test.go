@@ -15,7 +15,9 @@ import (
 
 // healthySite has two directors, a witness, and a service with three real servers. d1 is active and reports.
 func healthySite() *Site {
-	server := func(name string) api.Server { return api.Server{Name: name, Listed: true, State: api.In, Health: "up"} }
+	server := func(name string) api.Server {
+		return api.Server{Name: name, Listed: true, State: admin.In, Health: "up"}
+	}
 	return &Site{
 		Cluster: &api.Cluster{Node: "d1", Mode: "lease", Directors: []string{"d1", "d2"},
 			Groups: []api.Group{{Name: "default", VIPs: []string{"192.0.2.10"}, Active: "d1", Eligible: true}},
@@ -27,7 +29,7 @@ func healthySite() *Site {
 		Local: &directorstatus.Status{Ready: true, Healthy: true,
 			VIPs: []directorstatus.VIPStatus{{Address: netip.MustParsePrefix("192.0.2.10/32"), Interface: "eth0", State: directorstatus.VIPHeld,
 				Carrier: true}}},
-		Services: &api.Services{Services: []api.Service{{Name: "web", State: api.In,
+		Services: &api.Services{Services: []api.Service{{Name: "web", State: admin.In,
 			Servers: []api.Server{server("a"), server("b"), server("c")}}}},
 	}
 }
@@ -40,14 +42,14 @@ func eachServer(s *Site, f func(*api.Server)) {
 	}
 }
 
-func drain(d *api.Server) { d.State, d.Drain = api.Drained, &api.Drain{} }
+func drain(d *api.Server) { d.State, d.Drain = admin.Drained, &api.Drain{} }
 
 func withPool(s *Site, states ...gossip.PoolState) {
 	for i, p := range states {
 		p.Name = "app"
 		s.Cluster.Members = append(s.Cluster.Members,
 			api.Member{Name: string(rune('x' + i)), Role: "witness", State: alive,
-				Distributor: &api.Distributing{PoolStates: []gossip.PoolState{p}}})
+				Distributor: &gossip.Distributing{PoolStates: []gossip.PoolState{p}}})
 	}
 }
 
@@ -56,22 +58,22 @@ func loseDistributor(s *Site, host, state string) {
 	s.Services.Services = nil
 	s.Cluster.Members[0].Address, s.Cluster.Members[1].Address = "10.0.0.5:7946", "10.0.0.6:7946"
 	s.Cluster.Members = append(s.Cluster.Members,
-		api.Member{Name: "l", Address: host + ":7947", State: state, Distributor: &api.Distributing{}})
+		api.Member{Name: "l", Address: host + ":7947", State: state, Distributor: &gossip.Distributing{}})
 }
 
 func anycast(s *Site, session string) {
 	s.Cluster.Groups[0].VIPs, s.Cluster.BGPVIPs = nil, []string{"192.0.2.10"}
 	for i := range 2 {
-		s.Cluster.Members[i].Routing = &api.Routing{VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")},
-			Routers: []api.Router{{State: session}}}
+		s.Cluster.Members[i].Routing = &gossip.Routing{VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")},
+			Routers: []gossip.Router{{State: session}}}
 	}
 }
 
 // codes returns the state of a verdict, and the codes of the problems that affect it.
-func codes(v api.Verdict) string {
+func codes(v admin.Verdict) string {
 	out := []string{v.State}
 	for _, p := range v.Problems {
-		if p.Severity != api.Notice && p.Code != out[len(out)-1] {
+		if p.Severity != admin.Notice && p.Code != out[len(out)-1] {
 			out = append(out, p.Code)
 		}
 	}
@@ -133,12 +135,12 @@ var siteCases = []struct {
 		s.Cluster.Groups = append(s.Cluster.Groups, api.Group{Name: "b", Active: "d1", Eligible: true, Voters: []string{"d1", "d2", "old"}})
 	}, "degraded quorum_at_risk"},
 	{"only two voters", func(s *Site) { s.Cluster.Members = s.Cluster.Members[:2] }, "degraded quorum_at_risk"},
-	{"a preference fails on the holder", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d1", State: "failing"}} },
+	{"a preference fails on the holder", func(s *Site) { s.Cluster.Trackers = []admin.Tracker{{Director: "d1", State: "failing"}} },
 		"degraded tracker_fails"},
-	{"a preference fails on the standby", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d2", State: "failing"}} },
+	{"a preference fails on the standby", func(s *Site) { s.Cluster.Trackers = []admin.Tracker{{Director: "d2", State: "failing"}} },
 		"degraded tracker_fails"},
 	{"and another standby passes", func(s *Site) {
-		s.Cluster.Trackers, s.Cluster.Members[2].Role = []api.Tracker{{Director: "d2", State: "failing"}}, "director"
+		s.Cluster.Trackers, s.Cluster.Members[2].Role = []admin.Tracker{{Director: "d2", State: "failing"}}, "director"
 	}, "healthy"},
 	{"no unchecked server replies", func(s *Site) {
 		s.Cluster.Members[0].Active, s.Cluster.Members[0].Reach = []string{"default"}, &gossip.Reach{Asked: 3}
@@ -181,7 +183,7 @@ func TestOf(t *testing.T) {
 		if got := codes(v); got != tc.want {
 			t.Errorf("%s: got %q, want %q: %+v", tc.name, got, tc.want, v.Problems)
 		}
-		if strings.Contains(Text(&v), api.Healthy) != (v.Code() == 0) {
+		if strings.Contains(Text(&v), admin.Healthy) != (v.Code() == 0) {
 			t.Errorf("%s: %q has exit status %d", tc.name, Text(&v), v.Code())
 		}
 	}
@@ -255,7 +257,7 @@ func TestServerInManyPoolsIsOneProblem(t *testing.T) {
 func TestDirectorsLearnWhatOnlyADistributorSees(t *testing.T) {
 	s := healthySite()
 	for _, p := range ReportOfDistributor("edge", &api.Distributor{DirectReturn: []api.DirectReturn{{RepliesLost: true}},
-		Failing: []api.Problem{{Code: "clients_failing", Severity: api.Critical}}, Warnings: []string{"crl.pem is rejected"}}) {
+		Failing: []problem.Problem{{Code: "clients_failing", Severity: admin.Critical}}, Warnings: []string{"crl.pem is rejected"}}) {
 		s.Cluster.Reported = append(s.Cluster.Reported, gossip.Reported{Node: "edge", Problem: p})
 	}
 	if got := codes(Of(s)); got != "critical clients_failing replies_lost warning" {

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec/timelimit"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -144,7 +145,7 @@ func anycastVIP(address string, here *directorstatus.VIPStatus, a advertisement)
 	return v
 }
 
-func established(r api.Router) bool { return r.State == admin.Established }
+func established(r gossip.Router) bool { return r.State == admin.Established }
 
 // moving reports whether a VIP that is not served is between two directors in a handover. The election and the kernel do not change at the
 // same instant, and neither do the views of the directors.
@@ -195,7 +196,7 @@ func (s *Site) checkVIPs(r *report, vips []VIP) {
 
 // checkRouters evaluates the BGP sessions and the tables of the directors that serve anycast VIPs.
 func (s *Site) checkRouters(r *report) {
-	var all []*api.Routing
+	var all []*gossip.Routing
 	for i := range s.Cluster.Members {
 		if x := s.Cluster.Members[i].Routing; x != nil {
 			all = append(all, x)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
@@ -36,13 +35,13 @@ type changeResult struct {
 	// Modified is set if the change has made a new version, or if a dry run has found other values.
 	Modified bool `json:"changed"`
 	DryRun   bool `json:"dry_run,omitempty"`
-	*api.Changed
+	*admin.Changed
 	Changes []string `json:"changes"` // as in [changeReport]: never null
 }
 
 // reportChange prints the result of a change in the requested format. With summary, the text includes the differences.
 // It returns the error of a change that does not work.
-func reportChange(c *cli.Context, out *api.Changed, summary bool) error {
+func reportChange(c *cli.Context, out *admin.Changed, summary bool) error {
 	if wantsJSON(c) {
 		result := changeResult{Modified: !out.Unchanged, DryRun: out.Plan != nil || c.Bool("dry-run"), Changed: out,
 			Changes: append([]string{}, out.Changes...)}
@@ -54,7 +53,7 @@ func reportChange(c *cli.Context, out *api.Changed, summary bool) error {
 	return cmp.Or(printChanged(c.App.Writer, out, summary), changeError(out))
 }
 
-func printChanged(w io.Writer, out *api.Changed, summary bool) error {
+func printChanged(w io.Writer, out *admin.Changed, summary bool) error {
 	if out.Plan != nil {
 		var text string
 		if err := json.Unmarshal(out.Plan, &text); err != nil {
@@ -97,7 +96,7 @@ func printChanged(w io.Writer, out *api.Changed, summary bool) error {
 }
 
 // printRollback prints which applied version a rollback undoes, or leaves in force.
-func printRollback(w io.Writer, out *api.Changed, indent, undone string) {
+func printRollback(w io.Writer, out *admin.Changed, indent, undone string) {
 	describe := func(o *admin.Origin) string {
 		age := output.Ago(time.Since(o.When))
 		return fmt.Sprintf("version %s by %s, %s ago: %s", o.Version, cmp.Or(o.Who, "somebody"), age, cmp.Or(o.What, "-"))
@@ -110,14 +109,14 @@ func printRollback(w io.Writer, out *api.Changed, indent, undone string) {
 	}
 }
 
-func printEndedDrains(w io.Writer, out *api.Changed, indent, ended string) {
+func printEndedDrains(w io.Writer, out *admin.Changed, indent, ended string) {
 	if len(out.EndedDrains) > 0 {
 		fmt.Fprintf(w, "%s%s the drain of %s\n", indent, ended, strings.Join(out.EndedDrains, ", "))
 	}
 }
 
 // printNodes prints which version is in force on the distributors and agents that a change concerns.
-func printNodes(w io.Writer, out *api.Changed) {
+func printNodes(w io.Writer, out *admin.Changed) {
 	var running []string
 	for _, n := range out.Nodes {
 		switch {
@@ -148,7 +147,7 @@ func printSummary(w io.Writer, changes []string) {
 }
 
 // printTrouble prints which directors reject a specification or would reject it, the drains that it keeps, and the harm that it does.
-func printTrouble(w io.Writer, out *api.Changed, indent, does string) {
+func printTrouble(w io.Writer, out *admin.Changed, indent, does string) {
 	for _, node := range slices.Sorted(maps.Keys(out.Unfit)) {
 		fmt.Fprintf(w, "%s%s %s not use it: %s\n", indent, node, does, out.Unfit[node])
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/services"
 	"github.com/drover-lb/drover/cli/status"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/notify"
@@ -63,7 +64,7 @@ func aCluster() *api.Cluster {
 	return &api.Cluster{
 		Node: "d1", Label: "prod", Mode: "lease", Lease: 0.4, Fingerprint: "0123abcd", Started: before(time.Hour), Maintenance: true,
 		Fence: "the kernel (BPF at the VIPs' interfaces)",
-		Spec:  api.Spec{Source: "replicated", Version: "7.3", Acked: "7.2", Hash: strings.Repeat("ab", 32)},
+		Spec:  gossip.Spec{Source: "replicated", Version: "7.3", Acked: "7.2", Hash: strings.Repeat("ab", 32)},
 		Groups: []api.Group{
 			{Name: "blue", VIPs: []string{"192.0.2.10"}, Role: "active", Active: "d1", Since: before(90 * time.Second), Epoch: 7, Margin: 0.2871, Why: "elected with 2 of 3 votes", Eligible: true,
 				Lease: 2.24, LeaseWhy: "this node was not scheduled for 810ms, 12s ago", Cost: 2.29,
@@ -73,17 +74,17 @@ func aCluster() *api.Cluster {
 		},
 		Members: []api.Member{
 			{Name: "d1", Role: "director", Address: "10.0.0.1:7946", State: "alive", Since: before(time.Hour), Version: "1.2.3", Voter: true, Active: []string{"blue", "red"},
-				Spec: &api.Spec{Version: "7.3", Hash: "ff"}, Conns: &api.Conns{Active: 1200, Inactive: 7}, Behind: true, Sync: &api.SyncReport{Enabled: true, Roles: []string{"master", "backup"}}},
+				Spec: &gossip.Spec{Version: "7.3", Hash: "ff"}, Conns: &gossip.Conns{Active: 1200, Inactive: 7}, Behind: true, Sync: &gossip.SyncReport{Enabled: true, Roles: []string{"master", "backup"}}},
 			{Name: "d2", Role: "director", Address: "10.0.0.2:7946", State: "failed", Since: before(1500 * time.Millisecond), Version: "1.2.3", Voter: true,
-				Spec: &api.Spec{Source: "/etc/drover/director.yaml", Hash: strings.Repeat("cd", 32)}, Sync: &api.SyncReport{Error: "no such device"}},
+				Spec: &gossip.Spec{Source: "/etc/drover/director.yaml", Hash: strings.Repeat("cd", 32)}, Sync: &gossip.SyncReport{Error: "no such device"}},
 			{Name: "d3", Role: "director", Address: "10.0.0.3:7946", State: "never seen", Since: before(time.Minute)},
 			{Name: "w", Role: "witness", Address: "10.0.0.9:7946", State: "alive", Since: before(12 * time.Millisecond), Voter: true},
 			{Name: "r1", Role: "realserver", Address: "10.0.0.11:7946", State: "alive", Since: before(3 * time.Hour),
-				Agent: &api.Agent{Pool: "web", Weight: 100, VIPs: []api.AgentVIP{{Address: ip("192.0.2.10"), Phase: "silent", Ready: true}, {Address: ip("192.0.2.11"), Phase: "silent", Ready: true}}}},
+				Agent: &gossip.Agent{Pool: "web", Weight: 100, VIPs: []gossip.AgentVIP{{Address: ip("192.0.2.10"), Phase: "silent", Ready: true}, {Address: ip("192.0.2.11"), Phase: "silent", Ready: true}}}},
 			{Name: "r2", Role: "realserver", State: "alive", Since: before(3 * time.Hour),
-				Agent: &api.Agent{Weight: 0, VIPs: []api.AgentVIP{{Address: ip("192.0.2.10"), Phase: "silent", Ready: true}, {Address: ip("192.0.2.11"), Phase: "answered", Reason: "answers ARP"}, {Address: ip("fd00::1"), Phase: "absent", Reason: "the second reason"}}}},
-			{Name: "r3", Role: "realserver", State: "left", Since: before(time.Minute), Agent: &api.Agent{Pool: "web", Weight: 1, Draining: true}},
-			{Name: "r4", Role: "realserver", State: "alive", Since: before(time.Minute), Agent: &api.Agent{Pool: "web", Weight: 1, Draining: true}},
+				Agent: &gossip.Agent{Weight: 0, VIPs: []gossip.AgentVIP{{Address: ip("192.0.2.10"), Phase: "silent", Ready: true}, {Address: ip("192.0.2.11"), Phase: "answered", Reason: "answers ARP"}, {Address: ip("fd00::1"), Phase: "absent", Reason: "the second reason"}}}},
+			{Name: "r3", Role: "realserver", State: "left", Since: before(time.Minute), Agent: &gossip.Agent{Pool: "web", Weight: 1, Draining: true}},
+			{Name: "r4", Role: "realserver", State: "alive", Since: before(time.Minute), Agent: &gossip.Agent{Pool: "web", Weight: 1, Draining: true}},
 			{Name: "r5", Role: "realserver", State: "alive", Since: before(time.Minute)},
 		},
 		Drains: []api.DrainedServer{{Service: "web", Server: "r4", Drain: api.Drain{State: "draining", Since: before(5 * time.Second), Then: "keep", Text: "12 connections, 25 s left"}},
@@ -410,34 +411,34 @@ func TestPrintStatus(t *testing.T) {
 	for name, st := range map[string]*api.Cluster{
 		"status.golden": aCluster(),
 		// A standalone director that has just started, with its own file.
-		"status-first.golden": {Node: "d1", Label: "drover", Mode: "priority", Lease: 3, Fence: "nothing", Spec: api.Spec{Source: "/etc/drover/director.yaml", Hash: "ab"},
+		"status-first.golden": {Node: "d1", Label: "drover", Mode: "priority", Lease: 3, Fence: "nothing", Spec: gossip.Spec{Source: "/etc/drover/director.yaml", Hash: "ab"},
 			Groups:  []api.Group{{Name: "default", Role: "standby", Since: now, Why: "just started", Eligible: true}},
 			Members: []api.Member{{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true}}},
 		// A director without a specification.
-		"status-unknown.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: api.Spec{Source: "replicated"},
+		"status-unknown.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: gossip.Spec{Source: "replicated"},
 			Groups:   []api.Group{{Name: "default", Role: "standby", Since: now, Why: "just started", Eligible: true, Active: "d2", Lease: 0.4, Cost: 0.45}},
 			Members:  []api.Member{{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true}},
 			Warnings: []string{"d1: every stored specification is damaged: wait until another director sends it"}},
 		// Directors with anycast VIPs.
-		"status-routers.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: api.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},
+		"status-routers.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: gossip.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},
 			Groups: []api.Group{{Name: "default", Role: "active", Since: now, Why: "granted by 2 of 3 voters", Eligible: true, Active: "d1", Lease: 0.4, Cost: 0.45}},
 			Members: []api.Member{
-				{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true, Active: []string{"default"}, Routing: &api.Routing{VIPs: []netip.Addr{netip.MustParseAddr("198.51.100.10")}, Table: "a",
-					Routers: []api.Router{{Address: netip.MustParseAddr("10.0.0.1"), State: "established", Since: now, BFD: "up"}, {Address: netip.MustParseAddr("10.0.0.2"), State: "active", Since: now, Why: "the router is away"}}}},
-				{Name: "d2", Role: "director", State: "alive", Since: now, Voter: true, Routing: &api.Routing{
+				{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true, Active: []string{"default"}, Routing: &gossip.Routing{VIPs: []netip.Addr{netip.MustParseAddr("198.51.100.10")}, Table: "a",
+					Routers: []gossip.Router{{Address: netip.MustParseAddr("10.0.0.1"), State: "established", Since: now, BFD: "up"}, {Address: netip.MustParseAddr("10.0.0.2"), State: "active", Since: now, Why: "the router is away"}}}},
+				{Name: "d2", Role: "director", State: "alive", Since: now, Voter: true, Routing: &gossip.Routing{
 					VIPs: []netip.Addr{netip.MustParseAddr("198.51.100.10")}, Table: "b",
 					Behind:  "d2 is in maintenance",
-					Routers: []api.Router{{Address: netip.MustParseAddr("10.0.0.1"), State: "established", Since: now, BFD: "up"}}}},
-				{Name: "d3", Role: "director", State: "alive", Since: now, Voter: true, Routing: &api.Routing{Table: "a", Error: "no speaker answers"}},
+					Routers: []gossip.Router{{Address: netip.MustParseAddr("10.0.0.1"), State: "established", Since: now, BFD: "up"}}}},
+				{Name: "d3", Role: "director", State: "alive", Since: now, Voter: true, Routing: &gossip.Routing{Table: "a", Error: "no speaker answers"}},
 			}},
 		// Distributors, and real servers that are out for reasons that aCluster does not cover.
-		"status-distributors.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: api.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},
+		"status-distributors.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: gossip.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},
 			Checks: []healthcheck.Report{{Name: "web", Sorry: true}},
 			Members: []api.Member{
-				{Name: "x1", Role: "realserver", State: "alive", Since: now, Distributor: &api.Distributing{Version: "1.1", Pools: 2, Routes: 3}},
-				{Name: "x2", Role: "realserver", State: "failed", Since: now, Distributor: &api.Distributing{Error: "no such pool"}},
-				{Name: "r1", Role: "realserver", State: "failed", Since: now, Agent: &api.Agent{Pool: "web", Weight: 1, Draining: true}},
-				{Name: "r2", Role: "realserver", State: "alive", Since: now, Agent: &api.Agent{Pool: "web", Weight: 1, Down: map[string]string{"b": "second", "a": "first"}}},
+				{Name: "x1", Role: "realserver", State: "alive", Since: now, Distributor: &gossip.Distributing{Version: "1.1", Pools: 2, Routes: 3}},
+				{Name: "x2", Role: "realserver", State: "failed", Since: now, Distributor: &gossip.Distributing{Error: "no such pool"}},
+				{Name: "r1", Role: "realserver", State: "failed", Since: now, Agent: &gossip.Agent{Pool: "web", Weight: 1, Draining: true}},
+				{Name: "r2", Role: "realserver", State: "alive", Since: now, Agent: &gossip.Agent{Pool: "web", Weight: 1, Down: map[string]string{"b": "second", "a": "first"}}},
 			}},
 	} {
 		var b bytes.Buffer

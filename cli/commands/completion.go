@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/completion"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
@@ -40,7 +40,7 @@ func completionWordsCommand() *cli.Command {
 			if c.NArg() < 1 {
 				return nil
 			}
-			for _, line := range completion.Lines(c.Context, c.App, c.Args().First(), c.Args().Tail(), cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), api.DefaultSocket)) {
+			for _, line := range completion.Lines(c.Context, c.App, c.Args().First(), c.Args().Tail(), cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), spec.DefaultSocket)) {
 				fmt.Fprintln(c.App.Writer, line)
 			}
 			return nil

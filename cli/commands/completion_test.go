@@ -15,6 +15,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/completion"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
@@ -22,8 +23,8 @@ type known struct{}
 
 func (known) Services() []api.Service {
 	return []api.Service{
-		{Name: "web", Service: "TCP 192.0.2.10:80", State: api.In, Servers: []api.Server{{Name: "a b", Server: "10.0.0.11:80"}, {Name: "c", Server: "10.0.0.12:80"}}},
-		{Name: "dns", Service: "UDP 192.0.2.10:53", State: api.In, Servers: []api.Server{{Name: "c", Server: "10.0.0.12:53"}}},
+		{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In, Servers: []api.Server{{Name: "a b", Server: "10.0.0.11:80"}, {Name: "c", Server: "10.0.0.12:80"}}},
+		{Name: "dns", Service: "UDP 192.0.2.10:53", State: admin.In, Servers: []api.Server{{Name: "c", Server: "10.0.0.12:53"}}},
 		{Name: "mark", Service: "FWM 7 IPv6"},
 	}
 }

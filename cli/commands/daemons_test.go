@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/status"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -43,7 +44,7 @@ func decode[T any](t *testing.T, text string) *T {
 }
 
 // verdictOf returns the verdict that a director in this state would send.
-func verdictOf(v *status.Director) *api.Verdict {
+func verdictOf(v *status.Director) *admin.Verdict {
 	return new(verdict.Of(&verdict.Site{Cluster: v.Cluster, Local: v.Local, Services: v.Services, Now: v.Now}))
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -62,7 +63,7 @@ const tooOldAdvice = "a short interruption is acceptable, run systemctl restart 
 func replaceThroughSocket(ctx context.Context, d *api.Client) (string, error) {
 	var next api.Upgraded
 	err := d.Do(ctx, "POST", "/v1/upgrade", nil, &next)
-	refused, responded := errors.AsType[*api.Error](err)
+	refused, responded := errors.AsType[*admin.Error](err)
 	switch {
 	case responded && refused.Status == http.StatusNotFound:
 		return "", errors.New("the running version is too old to hand over, and continues to serve; when " + tooOldAdvice)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestDistributorRestartReportsTheOutcome(t *testing.T) {
@@ -16,7 +17,7 @@ func TestDistributorRestartReportsTheOutcome(t *testing.T) {
 	}
 	for want, upgrade := range map[string]http.HandlerFunc{
 		"process 7 (version 9) has taken over":         respond(http.StatusOK, api.Upgraded{PID: 7, Version: "9"}),
-		"continues to serve: no such file":             respond(http.StatusInternalServerError, api.Error{Text: "no such file"}),
+		"continues to serve: no such file":             respond(http.StatusInternalServerError, admin.Error{Text: "no such file"}),
 		"too old to hand over, and continues to serve": http.NotFound,
 	} {
 		mux := http.NewServeMux()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"net/url"
 	"strings"
 	"time"
 
@@ -31,7 +32,7 @@ const (
 type examinedHost struct {
 	Node    string `json:"node"`
 	Address string `json:"address"`
-	api.Examination
+	doctor.Examination
 	Error string `json:"error,omitempty"` // why it was not examined
 }
 
@@ -68,7 +69,8 @@ func examineCluster(ctx context.Context, c *cli.Context, d *api.Client) error {
 func (h *examinedHost) examine(c *cli.Context, d *api.Client) {
 	ctx, cancel := cmdline.ContextWithTimeout(c, examinationTimeout)
 	defer cancel()
-	out, err := d.Examine(ctx, h.Node)
+	out := new(doctor.Examination)
+	err := d.Do(ctx, "GET", "/v1/doctor?node="+url.QueryEscape(h.Node), nil, out)
 	if err != nil {
 		h.Error = phrase.Cause(err)
 		return
@@ -82,7 +84,7 @@ func hostsToExamine(members []api.Member) (out []examinedHost) {
 	index := make(map[string]int) // in out, by address
 	for i := range members {
 		m := &members[i]
-		h := examinedHost{Node: m.Name, Address: m.Address, Examination: api.Examination{Findings: []api.Finding{}}}
+		h := examinedHost{Node: m.Name, Address: m.Address, Examination: doctor.Examination{Findings: []doctor.Finding{}}}
 		if at, err := netip.ParseAddrPort(m.Address); err == nil {
 			h.Address = at.Addr().String()
 		}

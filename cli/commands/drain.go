@@ -53,7 +53,7 @@ func drainAction(end bool) cli.ActionFunc {
 		ctx, cancel := cmdline.ContextWithTimeout(c, cmp.Or(c.Duration("wait"), busyTimeout))
 		defer cancel()
 		err = startDrain(ctx, c, d, q)
-		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == admin.Unsupported && len(q.Operations()) > 1 {
+		if e, ok := errors.AsType[*admin.Error](err); ok && e.Code == admin.Unsupported && len(q.Operations()) > 1 {
 			return cmdline.UsageErrorf(c, "%v", err)
 		}
 		if err != nil || !c.IsSet("wait") {
@@ -128,7 +128,7 @@ func startDrain(ctx context.Context, c *cli.Context, d *api.Client, q *admin.Dra
 func repeatForDrain(ctx context.Context, c *cli.Context, request func() error) error {
 	for waiting := false; ; {
 		err := request()
-		refused, ok := errors.AsType[*api.Error](err)
+		refused, ok := errors.AsType[*admin.Error](err)
 		if !ok || !mayRepeatDrain(c, refused) {
 			return err
 		}
@@ -144,7 +144,7 @@ func repeatForDrain(ctx context.Context, c *cli.Context, request func() error) e
 	}
 }
 
-func mayRepeatDrain(c *cli.Context, e *api.Error) bool {
+func mayRepeatDrain(c *cli.Context, e *admin.Error) bool {
 	return e.Repeatable() || (c.IsSet("wait") && e.Status == http.StatusPreconditionFailed)
 }
 
@@ -204,7 +204,7 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, q *admin.Dra
 		attempt, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 		defer cancel()
 		p, err := d.DrainProgress(attempt, q.Target())
-		if e, ok := errors.AsType[*api.Error](err); ok && e.Status < http.StatusInternalServerError && !e.Repeatable() {
+		if e, ok := errors.AsType[*admin.Error](err); ok && e.Status < http.StatusInternalServerError && !e.Repeatable() {
 			return nil, err
 		}
 		if ctx.Err() == nil {

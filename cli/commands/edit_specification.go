@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
@@ -42,7 +43,7 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 		case !doc.Replicated:
 			return fmt.Errorf("VIPs and services are defined in the director's own file: edit %s, which is reloaded when it changes", doc.Path)
 		case given != "" && given != doc.Condition():
-			return &api.Error{Status: 409, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
+			return &admin.Error{Status: 409, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
 		}
 		r, err := edit.ApplyToService([]byte(doc.Content), service, list...)
 		var invalid *edit.InvalidError
@@ -50,17 +51,17 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 			return cli.Exit(err, 2)
 		}
 		if err != nil && try > 1 {
-			return &api.Error{Status: 409,
+			return &admin.Error{Status: 409,
 				Text: fmt.Sprintf("the specification was changed concurrently, and the edit does not apply to version %s: %v", doc.Version, err)}
 		}
 		if err != nil {
 			return err
 		}
-		var out api.Changed
-		in := api.Change{Content: string(r.Text), Who: connect.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
+		var out admin.Changed
+		in := admin.Change{Content: string(r.Text), Who: connect.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
 			AllowOutage: c.Bool("allow-outage"), AllowRejection: c.Bool("allow-rejection")}
 		err = d.Do(ctx, "PUT", "/v1/spec", in, &out)
-		var refused *api.Error
+		var refused *admin.Error
 		if errors.As(err, &refused) && refused.Conflict() && given == "" && try < changeTries {
 			select {
 			case <-time.After(wait):

@@ -15,6 +15,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -35,7 +36,7 @@ func eventsCommand() *cli.Command {
 var eventFlag = cmdline.NewFormatFlag("text", "json")
 
 // wanted reports whether an event passes the filters of the command line.
-func wanted(c *cli.Context, e *api.Event, now time.Time) bool {
+func wanted(c *cli.Context, e *admin.Event, now time.Time) bool {
 	name, since := cmp.Or(c.String("service"), c.Args().First()), c.Duration("since")
 	return (name == "" || e.Service == name || e.Server == name) && (since <= 0 || now.Sub(e.When) <= since)
 }
@@ -50,7 +51,7 @@ type eventFeed func(context.Context) ([]api.NodeEvent, error)
 func ownEvents(d *api.Client) eventFeed {
 	last, wait := uint64(0), ""
 	return func(ctx context.Context) (out []api.NodeEvent, err error) {
-		var list []api.Event
+		var list []admin.Event
 		err = d.Do(ctx, "GET", fmt.Sprintf("/v1/events?after=%d%s", last, wait), nil, &list)
 		wait = "&wait=10s"
 		for i := range list {

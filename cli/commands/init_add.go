@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
@@ -108,7 +109,7 @@ func runningKey(c *cli.Context, set *initfiles.Set) string {
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
 	var cluster api.Cluster
-	d, err := api.NewClient(cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), api.DefaultSocket))
+	d, err := api.NewClient(cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), spec.DefaultSocket))
 	if err != nil || d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) != nil {
 		return ""
 	}

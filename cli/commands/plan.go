@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/textfile"
@@ -152,7 +153,7 @@ func planOfDirector(ctx context.Context, errs io.Writer, file *spec.File, owners
 	asking, cancel := context.WithTimeout(ctx, planTimeout/3)
 	defer cancel()
 	err = d.Do(asking, "POST", "/v1/plan", in, &out)
-	var refused *api.Error
+	var refused *admin.Error
 	switch {
 	case err == nil:
 		return &out, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -52,7 +53,7 @@ func promoteNode(_ context.Context, c *cli.Context, d *api.Client) error {
 	}
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
-	return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
+	return handover(ctx, c, d, gossip.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
 		Why: "drover promote", By: connect.User()})
 }
 
@@ -149,7 +150,7 @@ func progressOf(st *api.Cluster, group, name string, early bool) (_ *api.Incompl
 var groupFlag = &cli.StringFlag{Name: "group", Aliases: []string{"g"}, Usage: "only this `GROUP` of VIPs (default: all)"}
 
 // handover moves groups of VIPs to another director, and prints the result.
-func handover(ctx context.Context, c *cli.Context, d *api.Client, h api.Handover) error {
+func handover(ctx context.Context, c *cli.Context, d *api.Client, h gossip.Handover) error {
 	if !wantsJSON(c) {
 		after, err := requestHandover(ctx, c.App.Writer, d, h)
 		if err == nil {
@@ -200,7 +201,7 @@ func activeDirectors(st *api.Cluster, group string) map[string]string {
 }
 
 // requestHandover sends a handover request, and writes the directors that are then active to w.
-func requestHandover(ctx context.Context, w io.Writer, d *api.Client, h api.Handover) (*api.Cluster, error) {
+func requestHandover(ctx context.Context, w io.Writer, d *api.Client, h gossip.Handover) (*api.Cluster, error) {
 	var out api.Cluster
 	if err := d.Do(ctx, "POST", "/v1/handover", h, &out); err != nil {
 		return nil, err

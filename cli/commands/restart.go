@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
@@ -233,11 +234,11 @@ func awaitTurn(c *cli.Context, socket, path string, standalone bool) error {
 	if err != nil {
 		return err
 	}
-	var turn api.RestartTurn
+	var turn gossip.RestartTurn
 	waitingFor := ""
 	for end := time.Now().Add(restartWait); time.Now().Before(end); {
 		ctx, cancel := context.WithTimeout(c.Context, cmdline.ClusterTimeout)
-		turn = api.RestartTurn{}
+		turn = gossip.RestartTurn{}
 		err := client.Do(ctx, "POST", path, nil, &turn)
 		cancel()
 		if turn.Refusal != "" && !standalone {

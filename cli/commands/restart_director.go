@@ -14,6 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -136,8 +137,8 @@ func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string,
 	}
 }
 
-func restartHandover(group, to string) api.Handover {
-	return api.Handover{Group: group, To: to, Why: "drover restart, by " + connect.User()}
+func restartHandover(group, to string) gossip.Handover {
+	return gossip.Handover{Group: group, To: to, Why: "drover restart, by " + connect.User()}
 }
 
 // handOver transfers the groups for which this host's director is active to directors that are ready for them, and reports a failure. It

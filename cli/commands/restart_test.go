@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
@@ -96,7 +97,7 @@ func TestRestartAsksTheNext(t *testing.T) {
 				return
 			}
 			if r.Method == http.MethodPost {
-				var h api.Handover
+				var h gossip.Handover
 				if err := json.NewDecoder(r.Body).Decode(&h); err != nil {
 					t.Error(err)
 				}

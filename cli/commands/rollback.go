@@ -48,7 +48,7 @@ func rollbackAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	return reportChange(c, out, true)
 }
 
-func rollBack(ctx context.Context, d *api.Client, source string, q *admin.Revert) (*api.Changed, error) {
+func rollBack(ctx context.Context, d *api.Client, source string, q *admin.Revert) (*admin.Changed, error) {
 	if source == "" {
 		return d.RollBack(ctx, *q)
 	}
@@ -56,8 +56,8 @@ func rollBack(ctx context.Context, d *api.Client, source string, q *admin.Revert
 }
 
 // restoreContent restores the exact content of a version of a source.
-func restoreContent(ctx context.Context, d *api.Client, history string, q *admin.Revert) (*api.Changed, error) {
-	in := api.Change{Who: q.Who, What: phrase.Line(q.What, replica.MaxWhat), IfVersion: q.IfVersion, Force: q.Force,
+func restoreContent(ctx context.Context, d *api.Client, history string, q *admin.Revert) (*admin.Changed, error) {
+	in := admin.Change{Who: q.Who, What: phrase.Line(q.What, replica.MaxWhat), IfVersion: q.IfVersion, Force: q.Force,
 		DryRun: q.DryRun, AllowOutage: q.AllowOutage}
 	to := q.Version
 	if to == "" {
@@ -71,6 +71,6 @@ func restoreContent(ctx context.Context, d *api.Client, history string, q *admin
 		}
 		to, in.IfVersion = list[1].Version, cmp.Or(in.IfVersion, list[0].Version)
 	}
-	out := new(api.Changed)
+	out := new(admin.Changed)
 	return out, d.Do(ctx, "POST", history+"/"+url.PathEscape(to)+"/rollback", in, out)
 }

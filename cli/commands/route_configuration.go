@@ -10,8 +10,10 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/routetrace"
 	"github.com/drover-lb/drover/cli/services"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
@@ -31,7 +33,7 @@ func routedFile(c *cli.Context) (*distconf.File, error) {
 			return shared, serr
 		}
 	case errors.Is(err, os.ErrNotExist) && !c.IsSet("config"):
-		d, derr := api.NewClient(api.DefaultSocket)
+		d, derr := api.NewClient(spec.DefaultSocket)
 		if derr != nil {
 			return nil, err
 		}
@@ -66,7 +68,7 @@ func inForce(ctx context.Context, own *distconf.File) (*distconf.File, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, routetrace.Timeout)
 	defer cancel()
-	var current api.Distribution
+	var current gossip.Distribution
 	var have api.Distributor
 	if err = d.Do(ctx, "GET", "/v1/distribution", nil, &current); err == nil {
 		err = d.Do(ctx, "GET", "/v1/status", nil, &have)

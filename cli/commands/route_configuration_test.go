@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -43,7 +44,7 @@ func TestRouteInACluster(t *testing.T) {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/distribution", func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(api.Distribution{Version: "1.2", Content: sharedFile})
+		json.NewEncoder(w).Encode(gossip.Distribution{Version: "1.2", Content: sharedFile})
 	})
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
 		json.NewEncoder(w).Encode(api.Distributor{Pools: []admin.BalanceStatus{{Name: "app", Servers: []admin.BalanceServerStatus{

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -79,7 +80,7 @@ func memberStateIn(doc *api.Document, ref edit.Ref, one bool, server edit.Server
 // forgetMember sends a request. A director of an earlier release knows no member that it could forget.
 func forgetMember(ctx context.Context, d *api.Client, q api.Forget) (out api.Forgotten, err error) {
 	err = d.Do(ctx, "POST", "/v1/members/forget", q, &out)
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusNotFound {
+	if e, ok := errors.AsType[*admin.Error](err); ok && e.Status == http.StatusNotFound {
 		err = nil
 	}
 	return out, err
@@ -88,7 +89,7 @@ func forgetMember(ctx context.Context, d *api.Client, q api.Forget) (out api.For
 // deleteMember forgets a member before the edits end its drains, so that it gets no clients in between.
 func deleteMember(ctx context.Context, c *cli.Context, d *api.Client, doc *api.Document, q api.Forget, edits []edit.Change) error {
 	if given := c.String("if-version"); given != "" && given != doc.Condition() {
-		return &api.Error{Status: http.StatusConflict, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
+		return &admin.Error{Status: http.StatusConflict, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
 	}
 	member, err := forgetMember(ctx, d, q)
 	if err != nil {
@@ -108,7 +109,7 @@ func deleteMember(ctx context.Context, c *cli.Context, d *api.Client, doc *api.D
 	case len(edits) > 0:
 		return change(ctx, c, d, edits...)
 	case wantsJSON(c):
-		return reportChange(c, &api.Changed{Version: doc.Version, Stored: []string{}, Changes: []string{"- member: " + q.Server}}, false)
+		return reportChange(c, &admin.Changed{Version: doc.Version, Stored: []string{}, Changes: []string{"- member: " + q.Server}}, false)
 	}
 	return nil
 }

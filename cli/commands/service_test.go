@@ -39,7 +39,7 @@ type registry struct {
 	meddle   func(*registry) // called once before the next change is looked at
 	watch    func()          // called after each response about the progress of a drain
 	asked    []string
-	last     api.Change
+	last     admin.Change
 }
 
 func (g *registry) put(content string) {
@@ -57,7 +57,7 @@ func (g *registry) drain(ctx context.Context, q *admin.Drain) error {
 	if err != nil {
 		return err
 	}
-	g.last = api.Change{Who: q.Who, What: q.What, IfVersion: doc.Version}
+	g.last = admin.Change{Who: q.Who, What: q.What, IfVersion: doc.Version}
 	g.put(string(r.Text))
 	return nil
 }
@@ -92,29 +92,29 @@ func newRegistry(t *testing.T, content string) *registry {
 			g.meddle = nil
 			m(g)
 		}
-		var ch api.Change
+		var ch admin.Change
 		json.NewDecoder(r.Body).Decode(&ch)
 		g.last = ch
 		if len(g.versions) > 0 && ch.IfVersion != "" && ch.IfVersion != g.versions[0].Version {
-			reply(w, 409, api.Error{Text: "version " + g.versions[0].Version + " is in force"})
+			reply(w, 409, admin.Error{Text: "version " + g.versions[0].Version + " is in force"})
 			return
 		}
 		if ch.DryRun {
-			reply(w, 200, api.Changed{Plan: json.RawMessage(`"the plan\n"`)})
+			reply(w, 200, admin.Changed{Plan: json.RawMessage(`"the plan\n"`)})
 			return
 		}
 		g.put(ch.Content)
-		reply(w, 200, api.Changed{Version: g.versions[0].Version, Stored: []string{"d1"}})
+		reply(w, 200, admin.Changed{Version: g.versions[0].Version, Stored: []string{"d1"}})
 	})
 	mux.HandleFunc("GET /v1/history", func(w http.ResponseWriter, _ *http.Request) { reply(w, 200, g.versions) })
 	mux.HandleFunc("GET /v1/daemon", func(w http.ResponseWriter, _ *http.Request) { reply(w, 200, admin.Daemon{Kind: admin.Director}) })
 	mux.HandleFunc("POST /v1/servers/{action}", func(w http.ResponseWriter, r *http.Request) {
 		q := admin.Drain{End: r.PathValue("action") == "undrain"}
 		if err := cmp.Or(json.NewDecoder(r.Body).Decode(&q.ServerDrain), g.drain(r.Context(), &q)); err != nil {
-			reply(w, 404, api.Error{Text: err.Error()})
+			reply(w, 404, admin.Error{Text: err.Error()})
 			return
 		}
-		reply(w, 200, api.Changed{Version: g.versions[0].Version, Stored: []string{"d1"}})
+		reply(w, 200, admin.Changed{Version: g.versions[0].Version, Stored: []string{"d1"}})
 	})
 	mux.HandleFunc("GET /v1/servers/drain", func(w http.ResponseWriter, r *http.Request) {
 		f, err := spec.ParseSpec("the specification", []byte(g.versions[0].Content))
@@ -405,18 +405,18 @@ func TestDrainWait(t *testing.T) {
 		g.services = api.Services{Services: []api.Service{{Name: "web", Service: "TCP 192.0.2.10:80", Servers: []api.Server{
 			{Name: "a", Server: "10.0.0.11:80", Listed: true, Drain: &api.Drain{State: state, Text: text, Until: &until}}, {Name: "10.0.0.12", Server: "10.0.0.12:80", Listed: true}}}}}
 	}
-	at(api.Drained, "no connection left")
+	at(admin.Drained, "no connection left")
 	if status, out, errs := drover(t.Context(), "", words("server drain web a --wait 20s")...); status != 0 || errs != "" ||
 		!strings.HasSuffix(out, "\nweb/a is drained (no connection left)\n") {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
-	at(api.Expired, "3 connections left at the deadline 0 s ago")
+	at(admin.Expired, "3 connections left at the deadline 0 s ago")
 	if status, out, errs := drover(t.Context(), "", words("server drain 10.0.0.11 --wait 20s")...); status != 1 ||
 		errs != "drover: the deadline has passed with connections left\n" ||
 		!strings.Contains(out, "web/a was not drained in time (3 connections left") {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
-	at(api.Draining, "3 connections, 9 s left")
+	at(admin.Draining, "3 connections, 9 s left")
 	if status, out, errs := drover(t.Context(), "", words("server drain web a --wait 1s")...); status != 1 ||
 		!strings.HasPrefix(errs, "drover: not drained after 1s: web/a is draining (3 connections, 9 s left); the drain continues") ||
 		strings.Count(out, "9 s left") != 1 {
@@ -428,7 +428,7 @@ func TestDrainWait(t *testing.T) {
 func TestDrainWaitInterrupted(t *testing.T) {
 	g := newRegistry(t, site)
 	g.services = api.Services{Services: []api.Service{{Name: "web", Service: "TCP 192.0.2.10:80", Servers: []api.Server{
-		{Name: "a", Server: "10.0.0.11:80", Listed: true, Drain: &api.Drain{State: api.Draining, Text: "3 connections"}}}}}}
+		{Name: "a", Server: "10.0.0.11:80", Listed: true, Drain: &api.Drain{State: admin.Draining, Text: "3 connections"}}}}}}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	g.watch = interrupt
@@ -443,10 +443,10 @@ func TestDrainWaitInterrupted(t *testing.T) {
 func someServices() api.Services {
 	since := now.Add(-90 * time.Second)
 	return api.Services{Node: "d1", When: now, Version: "1.4", Counted: []string{"d1", "d2"}, Services: []api.Service{
-		{Name: "web", Service: "TCP 192.0.2.10:80", Command: "-A -t 192.0.2.10:80 -s rr", Scheduler: "rr", Group: "default", Active: "d1", State: api.In, Pool: "web",
+		{Name: "web", Service: "TCP 192.0.2.10:80", Command: "-A -t 192.0.2.10:80 -s rr", Scheduler: "rr", Group: "default", Active: "d1", State: admin.In, Pool: "web",
 			Counts: api.Counts{Active: 12, Inactive: 30}, Traffic: api.Traffic{Connections: 123456, InPackets: 1000000, InBytes: 9999},
 			Servers: []api.Server{
-				{Name: "a", Server: "10.0.0.11:80", Listed: true, Forward: "Route", Weight: 3, State: api.In, Since: &since, Counts: api.Counts{Active: 12, Inactive: 30}},
+				{Name: "a", Server: "10.0.0.11:80", Listed: true, Forward: "Route", Weight: 3, State: admin.In, Since: &since, Counts: api.Counts{Active: 12, Inactive: 30}},
 				{Name: "web5", Node: "web5", Server: "10.0.0.15:80", Forward: "Route", Weight: 1, State: api.Out, Reasons: []api.Reason{
 					{Source: "gossip", Text: "web5 has left the cluster", Since: &since, Change: "start drover-realserver on web5"},
 					{Source: "agent", Text: "192.0.2.10 on web5 is absent"}}},
@@ -556,7 +556,7 @@ func TestPaint(t *testing.T) {
 
 // An anycast service is shown with all directors that serve it.
 func TestServedByAllDirectors(t *testing.T) {
-	s := api.Service{Name: "web", Service: "TCP 198.51.100.10:80", State: api.In, Active: "d1", Announce: "bgp", Directors: []string{"d1", "d2"}, Behind: map[string]string{"d2": "it is in maintenance"}}
+	s := api.Service{Name: "web", Service: "TCP 198.51.100.10:80", State: admin.In, Active: "d1", Announce: "bgp", Directors: []string{"d1", "d2"}, Behind: map[string]string{"d2": "it is in maintenance"}}
 	want := "service web (TCP 198.51.100.10:80) is in, served by d1, d2 (not preferred)\n" +
 		"  - all directors serve it at the same time, and routers share its connections among them (announce: bgp)\n" +
 		"  - d1 decides for all which real servers get connections\n" +
@@ -572,9 +572,9 @@ func TestServedByAllDirectors(t *testing.T) {
 
 // In the explanation of a service, healthy real servers share one line, and the others are explained.
 func TestExplainSummarizesHealthyServers(t *testing.T) {
-	s := api.Service{Name: "web", Service: "TCP 192.0.2.10:80", State: api.In}
+	s := api.Service{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In}
 	for i := range 12 {
-		s.Servers = append(s.Servers, api.Server{Name: fmt.Sprintf("web%d", i+1), Server: fmt.Sprintf("10.0.0.%d:80", i+11), State: api.In, Weight: 2, Listed: true, Counts: api.Counts{Active: 3}})
+		s.Servers = append(s.Servers, api.Server{Name: fmt.Sprintf("web%d", i+1), Server: fmt.Sprintf("10.0.0.%d:80", i+11), State: admin.In, Weight: 2, Listed: true, Counts: api.Counts{Active: 3}})
 	}
 	s.Servers = append(s.Servers, api.Server{Name: "web13", Server: "10.0.0.23:80", State: api.Out,
 		Reasons: []api.Reason{{Source: "check", Text: "is down: connection refused", Change: "start the program"}}})

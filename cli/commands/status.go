@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/status"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
@@ -63,7 +64,7 @@ func statusCommand() *cli.Command {
 type statusReport struct {
 	director *status.Director // nil if host is set
 	host     *status.Host
-	verdict  *api.Verdict
+	verdict  *admin.Verdict
 	fields   map[string]json.RawMessage // of the complete responses
 }
 
@@ -221,7 +222,7 @@ func (r *statusReport) print(ctx context.Context, c *cli.Context, d *api.Client)
 
 // onlyOtherDaemons reports whether err means that this host has no director, so that the status is that of its other daemons.
 func onlyOtherDaemons(c *cli.Context, err error) bool {
-	var none *api.ErrNoDirector
+	var none *apiconn.NoResponseError
 	return errors.As(err, &none) && !c.IsSet("director") && !errors.Is(err, fs.ErrPermission)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -24,7 +25,7 @@ const exitUnknown = 3
 
 // checkStatus prints the verdict in one line, and exits like a monitoring plugin. Any error results in the state unknown.
 func checkStatus(c *cli.Context) error {
-	var v api.Verdict
+	var v admin.Verdict
 	err := connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) (err error) {
 		if c.Bool("watch") {
 			return errors.New("--check and --watch exclude each other")
@@ -48,7 +49,7 @@ func checkStatus(c *cli.Context) error {
 	return nil
 }
 
-func checkLine(v *api.Verdict) string {
+func checkLine(v *admin.Verdict) string {
 	word, state := pluginWords[v.Code()], verdict.Text(v)
 	if strings.EqualFold(word, v.State) && v.Summary != "" {
 		state = v.Summary // the word already names the state
@@ -57,7 +58,7 @@ func checkLine(v *api.Verdict) string {
 	if len(v.Problems) > 0 && string(v.Problems[0].Severity) == v.State {
 		text += " (" + verdict.Sentence(&v.Problems[0]) + ")"
 	}
-	if i := slices.IndexFunc(v.Problems, func(p api.Problem) bool { return p.Is(problem.MemberLost) }); i >= 0 && v.State != api.Healthy {
+	if i := slices.IndexFunc(v.Problems, func(p problem.Problem) bool { return p.Is(problem.MemberLost) }); i >= 0 && v.State != admin.Healthy {
 		text += "; " + v.Problems[i].Server + ": " + v.Problems[i].Fix // no repair ends this problem
 	}
 	if v.Counts != "" {
@@ -67,17 +68,17 @@ func checkLine(v *api.Verdict) string {
 }
 
 // fetchVerdict returns the verdict of the director, or of the other daemons on a host without one.
-func fetchVerdict(ctx context.Context, c *cli.Context, d *api.Client) (api.Verdict, error) {
+func fetchVerdict(ctx context.Context, c *cli.Context, d *api.Client) (admin.Verdict, error) {
 	v, err := d.Verdict(ctx)
 	if err == nil {
 		return *v, nil
 	}
 	if !onlyOtherDaemons(c, err) {
-		return api.Verdict{}, err
+		return admin.Verdict{}, err
 	}
 	r, err := fetchOtherDaemons(ctx, err)
 	if err != nil {
-		return api.Verdict{}, err
+		return admin.Verdict{}, err
 	}
 	return *r.verdict, nil
 }

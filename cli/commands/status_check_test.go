@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cli/status"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestStatusCheck(t *testing.T) {
@@ -44,10 +45,10 @@ func TestHealthyStatusIsShort(t *testing.T) {
 	for _, name := range []string{"d1", "d2", "d3"} {
 		c.Members = append(c.Members, api.Member{Name: name, Role: "director", State: "alive", Voter: true})
 	}
-	web := api.Service{Name: "web", Service: "TCP 192.0.2.10:80", State: api.In}
+	web := api.Service{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In}
 	for range 40 {
 		c.Members = append(c.Members, api.Member{Name: "web", Role: "realserver", State: "alive"})
-		web.Servers = append(web.Servers, api.Server{Name: "web", State: api.In})
+		web.Servers = append(web.Servers, api.Server{Name: "web", State: admin.In})
 	}
 	for _, wide := range []bool{false, true} {
 		v := status.Director{Cluster: c, Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: &api.Services{Services: []api.Service{web}},

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cli/status"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/golden"
 )
 
@@ -94,15 +95,15 @@ func TestHeadline(t *testing.T) {
 		want     string
 	}{
 		{nil, "", "1 of 1 VIP served; healthy"},
-		{[]api.Service{service(api.In, server(api.In), server(api.Out))}, "",
+		{[]api.Service{service(admin.In, server(admin.In), server(api.Out))}, "",
 			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: 1 real server out"},
 		{[]api.Service{service(api.Out, server(api.Out))}, "",
 			"1 of 1 VIP served, 0 of 1 service in, 0 of 1 real server in; critical: 1 service out"},
-		{[]api.Service{service(api.Out), service(api.In, server(api.In)), service(api.Out, server(api.Drained))}, "; new configuration rejected",
+		{[]api.Service{service(api.Out), service(admin.In, server(admin.In)), service(api.Out, server(admin.Drained))}, "; new configuration rejected",
 			"1 of 1 VIP served, 1 of 3 services in, 1 of 2 real servers in; critical: 2 services out"},
-		{[]api.Service{{State: api.In, Servers: []api.Server{server(api.In)}, Reasons: []api.Reason{{Source: "check", Text: "panic mode"}}}}, "",
+		{[]api.Service{{State: admin.In, Servers: []api.Server{server(admin.In)}, Reasons: []api.Reason{{Source: "check", Text: "panic mode"}}}}, "",
 			"1 of 1 VIP served, 0 of 1 service in, 1 of 1 real server in; critical: 1 service out"},
-		{[]api.Service{service(api.In, server(api.In), api.Server{State: api.Out, Drain: &api.Drain{}})}, "",
+		{[]api.Service{service(admin.In, server(admin.In), api.Server{State: api.Out, Drain: &api.Drain{}})}, "",
 			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: too few real servers"},
 	} {
 		v := status.Director{Cluster: &api.Cluster{Node: "d1", Groups: []api.Group{{Name: "default", Active: "d2", VIPs: []string{"192.0.2.10"}}}},

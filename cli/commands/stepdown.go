@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -16,7 +17,7 @@ func stepdownCommand() *cli.Command {
 		UsageText: "drover stepdown [--group GROUP] [-o FORMAT] [--director ADDRESS]",
 		Flags:     []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag},
 		Action: connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-			return handover(ctx, c, d, api.Handover{Group: c.String("group"), Why: "drover stepdown", By: connect.User()})
+			return handover(ctx, c, d, gossip.Handover{Group: c.String("group"), Why: "drover stepdown", By: connect.User()})
 		}),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -26,7 +27,7 @@ func ticketsCommand() *cli.Command {
 				Name: "list", Usage: "show the age of each pool's keys, and which servers have them", UsageText: "drover tickets list [-o FORMAT] [--director ADDRESS]",
 				Flags: []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
 				Action: connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-					var list []api.TicketPool
+					var list []admin.TicketPool
 					if err := d.Do(ctx, "GET", "/v1/tickets", nil, &list); err != nil {
 						return err
 					}
@@ -63,8 +64,8 @@ func changeTickets(op string) func(context.Context, *cli.Context, *api.Client) e
 		if err != nil {
 			return err
 		}
-		var list []api.TicketPool
-		change := api.TicketChange{Op: op, Pool: c.Args().First(), Who: connect.User(), Force: c.Bool("force")}
+		var list []admin.TicketPool
+		change := admin.TicketChange{Op: op, Pool: c.Args().First(), Who: connect.User(), Force: c.Bool("force")}
 		if err := d.Do(ctx, "POST", "/v1/tickets", change, &list); err != nil {
 			return err
 		}
@@ -87,7 +88,7 @@ func changeTickets(op string) func(context.Context, *cli.Context, *api.Client) e
 }
 
 // reportTickets prints the pools whose keys op has changed.
-func reportTickets(c *cli.Context, op, version string, list []api.TicketPool) error {
+func reportTickets(c *cli.Context, op, version string, list []admin.TicketPool) error {
 	if !wantsJSON(c) {
 		return printTickets(c.App.Writer, list, time.Now())
 	}
@@ -97,11 +98,11 @@ func reportTickets(c *cli.Context, op, version string, list []api.TicketPool) er
 	}
 	return output.PrintJSON(c.App.Writer, struct {
 		changeReport
-		Pools []api.TicketPool `json:"pools"`
+		Pools []admin.TicketPool `json:"pools"`
 	}{report, list})
 }
 
-func printTickets(w io.Writer, list []api.TicketPool, now time.Time) error {
+func printTickets(w io.Writer, list []admin.TicketPool, now time.Time) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "POOL\tKEY\tSINCE\tNEXT IN\tROTATE\tLIFETIME\n")
 	for _, p := range list {

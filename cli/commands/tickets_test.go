@@ -5,23 +5,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestPrintTickets(t *testing.T) {
 	now := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
-	member := func(node string, current bool, s api.TicketServer) api.TicketPoolMember {
+	member := func(node string, current bool, s admin.TicketServer) admin.TicketPoolMember {
 		s.Format = "nginx"
-		return api.TicketPoolMember{Node: node, State: "alive", Current: current, TicketServer: s}
+		return admin.TicketPoolMember{Node: node, State: "alive", Current: current, TicketServer: s}
 	}
-	gone := member("web5", true, api.TicketServer{})
+	gone := member("web5", true, admin.TicketServer{})
 	gone.State = "failed"
 	var out bytes.Buffer
-	err := printTickets(&out, []api.TicketPool{
-		{Pool: "shop", Rotate: 10, Lifetime: 20, Members: []api.TicketPoolMember{}},
-		{Pool: "web", Version: "7.2", Key: 3, Since: now.Add(-time.Hour), Next: now.Add(11 * time.Hour), Rotate: 12 * 3600, Lifetime: 24 * 3600, Members: []api.TicketPoolMember{
-			member("web1", true, api.TicketServer{}), member("web2", false, api.TicketServer{}), member("web3", false, api.TicketServer{Error: "exit status 1"}),
-			member("web4", false, api.TicketServer{Alone: true}), gone,
+	err := printTickets(&out, []admin.TicketPool{
+		{Pool: "shop", Rotate: 10, Lifetime: 20, Members: []admin.TicketPoolMember{}},
+		{Pool: "web", Version: "7.2", Key: 3, Since: now.Add(-time.Hour), Next: now.Add(11 * time.Hour), Rotate: 12 * 3600, Lifetime: 24 * 3600, Members: []admin.TicketPoolMember{
+			member("web1", true, admin.TicketServer{}), member("web2", false, admin.TicketServer{}), member("web3", false, admin.TicketServer{Error: "exit status 1"}),
+			member("web4", false, admin.TicketServer{Alone: true}), gone,
 		}},
 	}, now)
 	const want = `POOL  KEY       SINCE  NEXT IN  ROTATE   LIFETIME

@@ -65,7 +65,7 @@ func awaitVerification(ctx context.Context, d *api.Client, version string) *admi
 }
 
 // changeError returns the error for a change that was stored, but does not work; nil if there is none.
-func changeError(out *api.Changed) error {
+func changeError(out *admin.Changed) error {
 	if v := out.Verification; v != nil && v.Outcome != admin.Kept {
 		status := 1
 		if v.Outcome == admin.Unverified {

@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/distconf"
@@ -43,7 +45,7 @@ func WithDirector(c *cli.Context, f func(context.Context, *cli.Context, *api.Cli
 
 func withDaemon(c *cli.Context, address string, f func(context.Context, *cli.Context, *api.Client) error) error {
 	if c.IsSet("if-version") && strings.TrimSpace(c.String("if-version")) == "" {
-		return cmdline.UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", api.NoVersion)
+		return cmdline.UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", admin.NoVersion)
 	}
 	d, err := To(c, address)
 	if err != nil {
@@ -56,17 +58,17 @@ func withDaemon(c *cli.Context, address string, f func(context.Context, *cli.Con
 
 // onlyDistributor reports whether this host has a distributor's socket, but no director's socket.
 func onlyDistributor() bool {
-	_, director := os.Stat(api.DefaultSocket)
+	_, director := os.Stat(spec.DefaultSocket)
 	_, distributor := os.Stat(distconf.DefaultSocket)
 	return errors.Is(director, fs.ErrNotExist) && distributor == nil
 }
 
 // ExitError adds the exit status for an error from a director.
 func ExitError(err error) error {
-	var none *api.ErrNoDirector
-	var refused *api.Error
+	var none *apiconn.NoResponseError
+	var refused *admin.Error
 	switch {
-	case errors.As(err, &refused) && refused.Outcome == api.Unknown:
+	case errors.As(err, &refused) && refused.Outcome == admin.Unknown:
 		return cli.Exit(err, cmdline.ExitUnknown)
 	case errors.As(err, &none):
 		return cli.Exit(fmt.Sprintf("%v (%s)", err, adviceFor(none)), cmdline.ExitNoDirector)
@@ -77,7 +79,7 @@ func ExitError(err error) error {
 }
 
 // adviceFor returns what to do if a daemon does not respond.
-func adviceFor(err *api.ErrNoDirector) string {
+func adviceFor(err *apiconn.NoResponseError) string {
 	daemon, group := err.Daemon, SocketGroup(err.Where)
 	switch {
 	case apiconn.IsRemote(err.Where):
@@ -88,7 +90,7 @@ func adviceFor(err *api.ErrNoDirector) string {
 		return "only root may use it: try sudo"
 	case strings.HasPrefix(daemon, "drover-"):
 		return "is it running? systemctl status " + daemon
-	case err.Where == api.DefaultSocket && onlyDistributor():
+	case err.Where == spec.DefaultSocket && onlyDistributor():
 		return "this host runs a distributor, but this command needs a director. Connect to one with --director"
 	}
 	return "is drover-director running? Connect to another one with --director"

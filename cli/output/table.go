@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Paint colours text for a terminal. The zero value leaves it unchanged.
@@ -37,9 +38,9 @@ func (p Paint) With(code, s string) string {
 // State colours a state.
 func (p Paint) State(s string) string {
 	switch s {
-	case api.In:
+	case admin.In:
 		return p.With("32", s)
-	case api.Draining, api.Drained, api.Standby:
+	case admin.Draining, admin.Drained, api.Standby:
 		return p.With("33", s)
 	case api.Out:
 		return p.With("31", s)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
@@ -64,7 +65,7 @@ func ExplainDistributed(pools []api.Service) string {
 				state, why = "gets requests", []string{"and no distributor reports a problem"}
 			case s.Reasons[0].Source == api.SourceClients:
 				state = "fails its clients"
-			case s.State == api.In:
+			case s.State == admin.In:
 				state = "gets requests from some distributors only"
 			}
 			fmt.Fprintf(&b, "  real server %s (%s) %s, %s\n    - weight %d; %s\n", s.Name, s.Server, state, strings.Join(why, "; "), s.Weight, from)

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cluster/echo"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -76,7 +77,7 @@ func Explain(list []api.Service, p output.Paint, now time.Time) string {
 	return b.String() + omitted
 }
 
-func explainHandshakes(b *strings.Builder, indent string, h *api.Handshakes) {
+func explainHandshakes(b *strings.Builder, indent string, h *admin.Handshakes) {
 	if h != nil {
 		fmt.Fprintf(b, "%s- %s\n", indent, h.Text())
 	}
@@ -128,7 +129,7 @@ func healthyServers(s *api.Service) (out []api.Server) {
 
 // isHealthy reports whether a real server has no problem to explain.
 func isHealthy(d *api.Server) bool {
-	return d.State == api.In && len(d.Reasons) == 0 && d.Adaptive == nil &&
+	return d.State == admin.In && len(d.Reasons) == 0 && d.Adaptive == nil &&
 		(d.Handshakes == nil || d.Handshakes.Failed+d.Handshakes.Unanswered == 0)
 }
 

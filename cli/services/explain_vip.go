@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec/edit"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // FindGroup returns the group of a leased VIP, which may be written with a port; nil if text is no such VIP.
@@ -59,7 +60,7 @@ func ExplainVIP(c *api.Cluster, g *api.Group, vip string) string {
 			fmt.Fprintf(&b, "  - %s\n", m.Ineligibility(g.Name).Sentence(m.Name))
 		case m.Name == c.Node && !g.Eligible && g.Reason != "":
 			fmt.Fprintf(&b, "  - %s\n", g.Ineligibility().Sentence(m.Name))
-		case slices.ContainsFunc(c.Trackers, func(t api.Tracker) bool { return t.Director == m.Name && t.Fails(g.Name) }):
+		case slices.ContainsFunc(c.Trackers, func(t admin.Tracker) bool { return t.Director == m.Name && t.Fails(g.Name) }):
 			fmt.Fprintf(&b, "  - %s is on standby with a failing tracker, and only takes over if no other director is better\n", m.Name)
 		default:
 			fmt.Fprintf(&b, "  - %s is on standby, and could take over\n", m.Name)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -90,8 +91,8 @@ func merge(chosen, found []api.Service) []api.Service {
 func OnlyOut(list []api.Service) []api.Service {
 	var out []api.Service
 	for _, s := range list {
-		s.Servers = slices.DeleteFunc(slices.Clone(s.Servers), func(d api.Server) bool { return d.State == api.In })
-		if len(s.Servers) > 0 || s.State != api.In {
+		s.Servers = slices.DeleteFunc(slices.Clone(s.Servers), func(d api.Server) bool { return d.State == admin.In })
+		if len(s.Servers) > 0 || s.State != admin.In {
 			out = append(out, s)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Print prints a line for each service and real server.
@@ -60,7 +61,7 @@ func Print(w io.Writer, list *api.Services, wide bool, p output.Paint, now time.
 
 // stateOf returns the word for the condition of a real server. Weight 0 only counts as a drain if somebody has requested one.
 func stateOf(d *api.Server) string {
-	if d.State != api.In && api.ConditionOf(d) != api.Withdrawn {
+	if d.State != admin.In && api.ConditionOf(d) != api.Withdrawn {
 		return api.Out
 	}
 	return d.State

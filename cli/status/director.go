@@ -16,6 +16,8 @@ import (
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/services"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
@@ -24,7 +26,7 @@ type Director struct {
 	Cluster  *api.Cluster
 	Local    *directorstatus.Status
 	Services *api.Services
-	Result   api.Verdict // of the director
+	Result   admin.Verdict // of the director
 	Paint    output.Paint
 	Now      time.Time
 	Wide     bool // list all services with their traffic, and all details of the cluster
@@ -37,7 +39,7 @@ func (v *Director) site() *verdict.Site {
 // Print prints the verdict, all problems, the VIPs and the services. The details of the cluster follow if its election has a problem.
 func (v *Director) Print(w io.Writer) error {
 	st, result := v.Cluster, v.Result
-	brief := result.State == api.Healthy && !v.Wide
+	brief := result.State == admin.Healthy && !v.Wide
 	fmt.Fprintln(w, v.Headline())
 	v.printDrainedInPools(w)
 	printProblems(w, &result, v.Wide)
@@ -61,14 +63,14 @@ func (v *Director) Print(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "\nspec %s, read %s ago%s; drover-director %s\n", v.Local.File.Path, output.Ago(v.Now.Sub(v.Local.File.Loaded)), edited(st), v.Local.Version)
 		return err
 	}
-	if output.SizeOf(w).Columns > 0 && !v.Wide && result.State != api.Undetermined {
+	if output.SizeOf(w).Columns > 0 && !v.Wide && result.State != admin.Undetermined {
 		return v.printForTerminal(t, brief)
 	}
 	if !brief {
 		printDistributors(t, st, v.Now)
 		printServers(t, st, most.rows, v.Now)
 	}
-	election := result.State == api.Undetermined || st.Spec.Hash == "" || slices.ContainsFunc(result.Problems, verdict.ConcernsElection)
+	election := result.State == admin.Undetermined || st.Spec.Hash == "" || slices.ContainsFunc(result.Problems, verdict.ConcernsElection)
 	if brief || !v.Wide && !election {
 		v.printOverview(t)
 		printLeases(t, st)
@@ -281,7 +283,7 @@ func printDirectors(t io.Writer, st *api.Cluster, now time.Time) {
 
 // printRouting prints the state of the BGP sessions for anycast VIPs, and whether all directors have the same IPVS table.
 func printRouting(t io.Writer, st *api.Cluster, now time.Time) {
-	var all []*api.Routing
+	var all []*gossip.Routing
 	for _, m := range st.Members {
 		if m.Routing != nil {
 			all = append(all, m.Routing)

@@ -18,6 +18,8 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/phrase"
@@ -29,7 +31,7 @@ type Host struct {
 	Distributor *api.Distributor `json:"distributor,omitempty"`
 
 	// The verdicts of these daemons.
-	RealServerVerdict, DistributorVerdict *api.Verdict `json:"-"`
+	RealServerVerdict, DistributorVerdict *admin.Verdict `json:"-"`
 
 	pools *api.Services // of the distributor
 }
@@ -56,7 +58,7 @@ func (st *Host) FetchDistributor(ctx context.Context, d *api.Client) (err error)
 }
 
 // Verdict returns the worse of the verdicts of the host's daemons.
-func (st *Host) Verdict() *api.Verdict {
+func (st *Host) Verdict() *admin.Verdict {
 	if st.RealServerVerdict == nil || st.DistributorVerdict != nil && st.DistributorVerdict.Code() >= st.RealServerVerdict.Code() {
 		return st.DistributorVerdict
 	}
@@ -81,7 +83,7 @@ func FetchHost(ctx context.Context, agent, distributor string) (st *Host, ok boo
 		if err == nil {
 			err = x.fetch(ctx, d)
 		}
-		var none *api.ErrNoDirector
+		var none *apiconn.NoResponseError
 		if errors.As(err, &none) {
 			return nil, true, err
 		}
@@ -123,7 +125,7 @@ func socketOf(name, path string) string {
 		if f, err := spec.Load(path); err == nil {
 			return f.Director.Socket
 		}
-		return api.DefaultSocket
+		return spec.DefaultSocket
 	case "distributor":
 		if f, err := distconf.Load(path); err == nil {
 			return f.Distributor.Socket
@@ -148,12 +150,12 @@ func (st *Host) Print(w io.Writer, p output.Paint, wide bool, now time.Time) err
 	return nil
 }
 
-func paintVerdict(p output.Paint, v *api.Verdict) string {
+func paintVerdict(p output.Paint, v *admin.Verdict) string {
 	return p.With(verdict.Color(v.State), verdict.Text(v))
 }
 
 // printRealServer prints the VIPs of a real server, its problems, and the directors that it knows.
-func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p output.Paint, now time.Time) error {
+func printRealServer(w io.Writer, s *api.RealServer, result *admin.Verdict, p output.Paint, now time.Time) error {
 	ready := 0
 	for _, v := range s.VIPs {
 		if v.Ready {
@@ -214,7 +216,7 @@ func printDistributor(w io.Writer, d *api.Distributor, v *Director) error {
 	printProblems(w, &v.Result, v.Wide)
 	if len(v.Services.Services) > 0 {
 		fmt.Fprintln(w)
-		if err := v.printServices(w, v.Result.State == api.Healthy && !v.Wide); err != nil {
+		if err := v.printServices(w, v.Result.State == admin.Healthy && !v.Wide); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,7 @@ func TestHeadlineAndVerdictCountReplicasAlike(t *testing.T) {
 	replica := admin.BalanceServerStatus{State: "down", OtherRole: true}
 	d := &api.Distributor{Pools: []admin.BalanceStatus{{Name: "db", Servers: []admin.BalanceServerStatus{{State: "up"}, replica, replica}}}}
 	v := verdict.OfDistributor(d)
-	if v.State != api.Healthy || v.Counts != want {
+	if v.State != admin.Healthy || v.Counts != want {
 		t.Errorf("got %s with %q, want healthy with %q", v.State, v.Counts, want)
 	}
 	var b strings.Builder

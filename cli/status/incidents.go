@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
@@ -19,7 +20,7 @@ const maxDrainedNames = 5
 func (v *Director) printIncidents(w io.Writer) error {
 	list := v.Cluster.Incidents
 	if !v.Wide {
-		if v.Result.State == api.Healthy && slices.ContainsFunc(list, func(in api.Incident) bool { return len(in.Delivered) > 0 }) {
+		if v.Result.State == admin.Healthy && slices.ContainsFunc(list, func(in api.Incident) bool { return len(in.Delivered) > 0 }) {
 			fmt.Fprintf(w, "the pager still has %s%s\n", phrase.Plural(len(list), "open incident"), seeWide)
 		}
 		return nil
@@ -47,7 +48,7 @@ func (v *Director) printDrainedInPools(w io.Writer) {
 		pool := &v.Services.Pools[i]
 		var names []string
 		for j := range pool.Servers {
-			if d := &pool.Servers[j]; d.State == api.Drained || d.State == api.Draining {
+			if d := &pool.Servers[j]; d.State == admin.Drained || d.State == admin.Draining {
 				names = append(names, d.Name)
 			}
 		}

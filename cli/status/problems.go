@@ -7,10 +7,11 @@ import (
 	"math"
 	"strings"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // More ends a status that is longer than the screen.
@@ -39,7 +40,7 @@ func limitsFor(w io.Writer, wide bool) limits {
 }
 
 // printProblems prints the problems with their fixes, the most severe first.
-func printProblems(w io.Writer, v *api.Verdict, wide bool) {
+func printProblems(w io.Writer, v *admin.Verdict, wide bool) {
 	shown, omitted := selectProblems(v.Problems, limitsFor(w, wide))
 	if len(shown) > 0 {
 		fmt.Fprintln(w)
@@ -47,7 +48,7 @@ func printProblems(w io.Writer, v *api.Verdict, wide bool) {
 	advised := make(map[string]bool) // fixes, without the name of their real server
 	for _, p := range shown {
 		word := "WARNING"
-		if p.Severity == api.Critical {
+		if p.Severity == admin.Critical {
 			word = "CRITICAL"
 		}
 		fmt.Fprintf(w, "%s: %s\n", word, verdict.Sentence(p))
@@ -64,7 +65,7 @@ func printProblems(w io.Writer, v *api.Verdict, wide bool) {
 }
 
 // selectProblems returns the problems to show, in their order. Each kind gets its first one before any gets a second.
-func selectProblems(all []api.Problem, most limits) (shown []*api.Problem, omitted int) {
+func selectProblems(all []problem.Problem, most limits) (shown []*problem.Problem, omitted int) {
 	counts, places := make(map[[2]string]int), make([]int, len(all)) // the place of each problem in its kind, from 1
 	for i := range all {
 		if p := &all[i]; !verdict.InTables(p) {
@@ -77,7 +78,7 @@ func selectProblems(all []api.Problem, most limits) (shown []*api.Problem, omitt
 	repeats := most.problems - firsts
 	for i, place := range places {
 		similar := most.similar
-		if all[i].Severity == api.Notice {
+		if all[i].Severity == admin.Notice {
 			similar = most.notices
 		}
 		switch {

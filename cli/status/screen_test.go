@@ -10,28 +10,30 @@ import (
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // siteWith returns a cluster whose last real servers have failed.
 func siteWith(services, perService, failed int) *Director {
 	const why = "the http check of 10.0.0.100:80 failed (not connected: no answer within 1s)"
 	v := &Director{Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: new(api.Services), Now: time.Now(), Paint: output.Paint{On: true},
-		Cluster: &api.Cluster{Node: "director1", Label: "production", Mode: "lease", Spec: api.Spec{Hash: "ab"},
+		Cluster: &api.Cluster{Node: "director1", Label: "production", Mode: "lease", Spec: gossip.Spec{Hash: "ab"},
 			Groups: []api.Group{{Name: "default", Active: "director2", VIPs: []string{"10.0.0.100"}}},
 			Members: []api.Member{
 				{Name: "director1", Role: "director", State: "alive"},
 				{Name: "director2", Role: "director", State: "alive"},
 			}}}
 	for i := range services {
-		s := api.Service{Name: fmt.Sprint("shop", i), Service: fmt.Sprint("TCP 10.0.0.100:", 8000+i), Scheduler: "wlc", State: api.In}
+		s := api.Service{Name: fmt.Sprint("shop", i), Service: fmt.Sprint("TCP 10.0.0.100:", 8000+i), Scheduler: "wlc", State: admin.In}
 		for j := range perService {
 			n := i*perService + j
-			d := api.Server{Name: fmt.Sprint("web", n), Server: fmt.Sprintf("10.0.%d.%d:8000", i, j), State: api.In}
+			d := api.Server{Name: fmt.Sprint("web", n), Server: fmt.Sprintf("10.0.%d.%d:8000", i, j), State: admin.In}
 			if n >= services*perService-failed {
 				d.State, d.Health, d.Failure, d.Reasons = api.Out, "down", why, []api.Reason{{Source: "check", Text: why, Change: api.SeeChecks}}
 			}
 			s.Servers = append(s.Servers, d)
-			v.Cluster.Members = append(v.Cluster.Members, api.Member{Name: d.Name, Role: "realserver", State: "alive", Agent: new(api.Agent)})
+			v.Cluster.Members = append(v.Cluster.Members, api.Member{Name: d.Name, Role: "realserver", State: "alive", Agent: new(gossip.Agent)})
 		}
 		v.Services.Services = append(v.Services.Services, s)
 	}
@@ -72,10 +74,10 @@ func TestOnlyTerminalsOmitTheElection(t *testing.T) {
 		state string
 		want  bool
 	}{
-		{"a terminal", terminal, false, api.Degraded, false},
-		{"a pipe", output.Size{}, false, api.Degraded, true},
-		{"-o wide", terminal, true, api.Degraded, true},
-		{"no verdict", terminal, false, api.Undetermined, true},
+		{"a terminal", terminal, false, admin.Degraded, false},
+		{"a pipe", output.Size{}, false, admin.Degraded, true},
+		{"-o wide", terminal, true, admin.Degraded, true},
+		{"no verdict", terminal, false, admin.Undetermined, true},
 	} {
 		v := siteWith(1, 3, 1)
 		v.Cluster.Spec.Hash, v.Wide, v.Result.State = "", tc.wide, tc.state

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -25,7 +26,7 @@ func look(ctx context.Context, d *api.Client) (*sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
 	s := &sample{cluster: new(api.Cluster)}
-	var refused *api.Error
+	var refused *admin.Error
 	if err := d.Do(ctx, "GET", "/v1/cluster", nil, s.cluster); errors.As(err, &refused) {
 		if x, err := lookDistributor(ctx, d); err == nil && x.distributor.Engine != "" {
 			return x, nil

@@ -23,7 +23,7 @@ type Agent struct {
 	// Closed has the services without checks whose listener has disappeared. They are not in Down, whose readers apply no floor.
 	Closed []string `json:"closed,omitempty"`
 	// Repairs has the latest changes by other programs that the agent has reverted, newest last.
-	Repairs []Repair `json:"repairs,omitempty"`
+	Repairs []admin.Repair `json:"repairs,omitempty"`
 	// SecondAddress is the address of the host in the other family, if it has one.
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
 	// Pools has all pools if there are several. Pool is then the first one.
@@ -40,13 +40,6 @@ func (a *Agent) Addresses() []netip.Addr {
 		return []netip.Addr{a.Address, a.SecondAddress}
 	}
 	return []netip.Addr{a.Address}
-}
-
-// Repair is a change that the agent has reverted.
-type Repair struct {
-	When time.Time  `json:"when"` // on the clock of the host
-	What string     `json:"what"`
-	VIP  netip.Addr `json:"vip,omitzero"` // the VIP concerned; none: the whole host
 }
 
 // AgentVIP is the state of a VIP on a real server.

@@ -11,43 +11,36 @@ import (
 )
 
 const (
-	// problemsPrefix starts the keys of records with a JSON list of [Problem]. The topic follows.
+	// problemsPrefix starts the keys of records with a JSON list of [problem.Problem]. The topic follows.
 	problemsPrefix = "problems/"
 	// maxProblems and maxProblemText limit a record to less than [cluster.MaxValue].
 	maxProblems, maxProblemText = 16, 800
 )
 
-// Problem is a fault that one node has observed, and that belongs in the verdict of every director.
-type Problem = problem.Problem
-
-// Severity is the effect of a [Problem] on the verdict.
-type Severity = problem.Severity
-
-// Severities, in descending order.
-const Critical, CriticalIfActive, Degraded, Notice = problem.Critical, problem.CriticalIfActive, problem.Degraded, problem.Notice
-
 // Reported is a problem with its origin.
 type Reported struct {
 	Node  string `json:"node"` // the reporter; it replaces the node in Problem
 	Topic string `json:"topic"`
-	Problem
+	problem.Problem
 }
 
 // ClientsTopic has the problems that follow from the handshakes of clients and from echoes.
 const ClientsTopic = "clients"
 
 // ProblemsRecord returns the record with the problems of a topic.
-func ProblemsRecord(topic string) Record[[]Problem] { return Record[[]Problem](problemsPrefix + topic) }
+func ProblemsRecord(topic string) Record[[]problem.Problem] {
+	return Record[[]problem.Problem](problemsPrefix + topic)
+}
 
 // Report replaces the problems that a node reports under a topic; none ends them. Each topic must have one caller. Report does not block,
 // and sends nothing if the problems are unchanged. It keeps the [maxProblems] most severe ones, and sets Since where it is zero.
-func Report(n *cluster.Node, topic string, problems ...Problem) error {
+func Report(n *cluster.Node, topic string, problems ...problem.Problem) error {
 	record := ProblemsRecord(topic)
 	if len(problems) == 0 {
 		record.Unpublish(n)
 		return nil
 	}
-	var before []Problem
+	var before []problem.Problem
 	for _, r := range record.Raw(n) {
 		if r.Node == n.Name() {
 			before = decodeProblems(&r)
@@ -64,7 +57,7 @@ func Report(n *cluster.Node, topic string, problems ...Problem) error {
 			continue
 		}
 		p.Since = now
-		if j := slices.IndexFunc(before, func(old Problem) bool { return p.Key() == old.Key() }); j >= 0 {
+		if j := slices.IndexFunc(before, func(old problem.Problem) bool { return p.Key() == old.Key() }); j >= 0 {
 			p.Since = before[j].Since
 		}
 	}
@@ -90,7 +83,7 @@ func ProblemsIn(r *cluster.Record) (out []Reported) {
 	return out
 }
 
-func decodeProblems(r *cluster.Record) (list []Problem) {
+func decodeProblems(r *cluster.Record) (list []problem.Problem) {
 	if json.Unmarshal(r.Value, &list) != nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestProblemsReachOtherNodes(t *testing.T) {
@@ -24,7 +25,7 @@ func TestProblemsReachOtherNodes(t *testing.T) {
 			}
 			return out
 		}
-		report := func(problems ...gossip.Problem) []gossip.Reported {
+		report := func(problems ...problem.Problem) []gossip.Reported {
 			t.Helper()
 			if err := gossip.Report(agent, "file", problems...); err != nil {
 				t.Fatal(err)
@@ -32,7 +33,7 @@ func TestProblemsReachOtherNodes(t *testing.T) {
 			return received()
 		}
 
-		p := gossip.Problem{Code: "rejected", Severity: gossip.Degraded, Cause: "line 1"}
+		p := problem.Problem{Code: "rejected", Severity: problem.Degraded, Cause: "line 1"}
 		first := report(p)
 		if len(first) != 1 || first[0].Node != "web1" || first[0].Topic != "file" || first[0].Since.IsZero() {
 			t.Fatalf("got %+v, want the problem with its origin and start", first)
@@ -42,9 +43,9 @@ func TestProblemsReachOtherNodes(t *testing.T) {
 			t.Errorf("got %+v, want the new cause and the start %s", got, first[0].Since)
 		}
 		long := strings.Repeat("é", 50000)
-		var many []gossip.Problem
+		var many []problem.Problem
 		for range 100 {
-			many = append(many, gossip.Problem{Code: "long", Severity: gossip.Notice, Text: long, Cause: long, Fix: long})
+			many = append(many, problem.Problem{Code: "long", Severity: problem.Notice, Text: long, Cause: long, Fix: long})
 		}
 		if got := report(append(many, p)...); len(got) != 16 || got[0].Code != p.Code {
 			t.Errorf("got %d problems, want 16 with the most severe first", len(got))

@@ -1,6 +1,9 @@
 package gossip
 
-import "github.com/drover-lb/drover/internal/health/outcome"
+import (
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/health/outcome"
+)
 
 // Kinds of messages and requests. Nodes reject the requests that their release lacks.
 const (
@@ -59,11 +62,11 @@ const (
 
 // Records of agents and distributors.
 const (
-	AgentRecord        Record[Agent]        = "agent"
-	PortsRecord        Record[[]string]     = "ports"         // the open ones of [Director.PortLists], such as "TCP 192.0.2.10:443"
-	DirectReturnRecord Record[DirectReturn] = "direct-return" // only of agents that a distributor needs
-	ServerRecord       Record[TicketServer] = "tickets-server"
-	DistributorRecord  Record[Distributing] = "distributor"
-	KeysRecord         Record[[]string]     = "spec-keys" // like [Director.Keys], of a distributor
-	CertificatesRecord Record[Certificates] = "certificates"
+	AgentRecord        Record[Agent]              = "agent"
+	PortsRecord        Record[[]string]           = "ports"         // the open ones of [Director.PortLists], such as "TCP 192.0.2.10:443"
+	DirectReturnRecord Record[DirectReturn]       = "direct-return" // only of agents that a distributor needs
+	ServerRecord       Record[admin.TicketServer] = "tickets-server"
+	DistributorRecord  Record[Distributing]       = "distributor"
+	KeysRecord         Record[[]string]           = "spec-keys" // like [Director.Keys], of a distributor
+	CertificatesRecord Record[Certificates]       = "certificates"
 )

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
@@ -27,9 +28,9 @@ func TestUnlistedCommandNeverRuns(t *testing.T) {
 		_, err := os.Stat(fmt.Sprintf("%s/%s.%d", dir, name, c.running[i].Cmd.Process.Pid))
 		return err == nil
 	}
-	site := func(weight int, commands ...string) api.Change {
+	site := func(weight int, commands ...string) admin.Change {
 		checks := "checks: [{type: script, timeout: 20s, " + strings.Join(commands, "}, {type: script, timeout: 20s, ") + "}], scheduler"
-		return api.Change{Force: true, Content: strings.Replace(weightSite(weight), "scheduler", checks, 1)}
+		return admin.Change{Force: true, Content: strings.Replace(weightSite(weight), "scheduler", checks, 1)}
 	}
 	until := func(what string, ok func() bool) { t.Helper(); c.hosts[0].eventually(what, time.Minute, ok) }
 	listed, unlisted := command("listed"), command("unlisted")
@@ -37,8 +38,8 @@ func TestUnlistedCommandNeverRuns(t *testing.T) {
 		path := c.hosts[i].config
 		filetest.Write(t, path, strings.Replace(filetest.Read(t, path), "interface: eth0", "interface: eth0, script_commands: [{"+list+"}]", 1))
 	}
-	var applied api.Changed
-	apply := func(i int, change api.Change) {
+	var applied admin.Changed
+	apply := func(i int, change admin.Change) {
 		t.Helper()
 		change.Content += "sources: [{name: app, addresses: [192.0.2.128/28]}]\n"
 		until("promotion and change", func() bool {
@@ -49,9 +50,9 @@ func TestUnlistedCommandNeverRuns(t *testing.T) {
 	expectBlocked := func(path string) {
 		t.Helper()
 		until(path, func() bool {
-			var v api.Verdict
+			var v admin.Verdict
 			return ran("listed", 1) && c.table(1, 1) == "" && c.do(1, http.MethodGet, "/v1/verdict", nil, &v) == nil &&
-				slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Is(problem.ChecksCannotRun) && p.Node == "d2" })
+				slices.ContainsFunc(v.Problems, func(p problem.Problem) bool { return p.Is(problem.ChecksCannotRun) && p.Node == "d2" })
 		})
 		if ran("unlisted", 1) {
 			t.Fatalf("the command has run after %s", path)
@@ -69,12 +70,12 @@ func TestUnlistedCommandNeverRuns(t *testing.T) {
 	apply(1, site(2, listed))
 	for _, q := range []struct {
 		method, path, want string
-		change             api.Change
+		change             admin.Change
 	}{
 		{http.MethodPut, "/v1/spec", "script_commands", site(2, unlisted)},
 		{http.MethodPut, "/v1/spec", "script_commands", site(2, strings.Replace(listed, "]", ", more]", 1))},
 		{http.MethodPut, "/v1/spec", "script_commands", site(2, strings.Replace(listed, "user: root", "user: daemon", 1))},
-		{http.MethodPost, "/v1/history/" + first + "/rollback", "script_commands", api.Change{Force: true}},
+		{http.MethodPost, "/v1/history/" + first + "/rollback", "script_commands", admin.Change{Force: true}},
 		{http.MethodPut, api.SourcePath("app"), "type script", site(2, unlisted)},
 	} {
 		if err := c.do(1, q.method, q.path, q.change, nil); err == nil || !strings.Contains(err.Error(), q.want) {

@@ -28,7 +28,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster"
@@ -40,6 +39,7 @@ import (
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/server/configcheck"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -267,7 +267,7 @@ func scaleDirector(name string) error {
 		n, _ := strconv.Atoi(arg)
 		switch word {
 		case "change":
-			_, err := d.Specification.Change(ctx, gossip.Change{Content: scaleSite(n), Who: "bench"}, "")
+			_, err := d.Specification.Submit(ctx, "", admin.Change{Content: scaleSite(n), Who: "bench"}, "")
 			s := report{Change: n, Acked: true, At: monotonic()}
 			if err != nil {
 				s.Error = err.Error()
@@ -378,7 +378,7 @@ func scaleAgent(n *cluster.Node, i int, addr netip.Addr) {
 	for range records {
 		var vips []netip.Addr
 		for _, r := range gossip.DirectorRecord.Raw(n) {
-			var d api.Director
+			var d gossip.Director
 			if json.Unmarshal(r.Value, &d) != nil {
 				continue
 			}
@@ -389,12 +389,12 @@ func scaleAgent(n *cluster.Node, i int, addr netip.Addr) {
 			}
 		}
 		at := monotonic()
-		a := api.Agent{Pool: "web", Address: addr, Weight: 1}
+		a := gossip.Agent{Pool: "web", Address: addr, Weight: 1}
 		for _, v := range vips {
 			if n := changeAt(v); n > 0 && !slices.Contains(known, v) {
 				send(report{Change: n, Agent: i + 1, At: at})
 			}
-			a.VIPs = append(a.VIPs, api.AgentVIP{Address: v, Phase: "silent", Ready: true})
+			a.VIPs = append(a.VIPs, gossip.AgentVIP{Address: v, Phase: "silent", Ready: true})
 		}
 		known = vips
 		if err := gossip.AgentRecord.Publish(n, a); err != nil {

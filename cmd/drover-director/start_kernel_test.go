@@ -19,6 +19,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/testutil/daemontest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -173,7 +174,7 @@ func TestStartWithFailingDisk(t *testing.T) {
 		h.eventually("the specification is applied", 20*time.Second, func() bool {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
-			return client.Do(ctx, http.MethodPut, "/v1/spec", api.Change{Content: weightSite(weight), Who: "writer"}, nil) == nil
+			return client.Do(ctx, http.MethodPut, "/v1/spec", admin.Change{Content: weightSite(weight), Who: "writer"}, nil) == nil
 		})
 	}
 	h.eventually("it serves", 20*time.Second, serves)

@@ -24,6 +24,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/testutil/daemontest"
 )
@@ -159,7 +160,7 @@ func (c *threeDirectors) has(i int) string {
 	c.t.Helper()
 	var d api.Document
 	err := c.do(i, http.MethodGet, "/v1/spec", nil, &d)
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusServiceUnavailable {
+	if e, ok := errors.AsType[*admin.Error](err); ok && e.Status == http.StatusServiceUnavailable {
 		return "" // it has not received the specification yet
 	}
 	if err != nil {
@@ -180,7 +181,7 @@ func (c *threeDirectors) table(i, n int) string {
 
 // put requests the n-th change from a director.
 func (c *threeDirectors) put(i, n int) error {
-	return c.do(i, http.MethodPut, "/v1/spec", api.Change{Content: weightSite(n), Who: "writer"}, nil)
+	return c.do(i, http.MethodPut, "/v1/spec", admin.Change{Content: weightSite(n), Who: "writer"}, nil)
 }
 
 // write requests a new change from a director.

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -47,7 +46,7 @@ func TestUpgradeInCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	d1.HandleRequest(gossip.KindDistribution, func(context.Context, string, []byte) ([]byte, error) {
-		return json.Marshal(api.Distribution{Version: "1.1", Content: fmt.Sprintf("listeners: [{address: [127.0.0.1, 127.0.0.2], port: %d}]\n"+
+		return json.Marshal(gossip.Distribution{Version: "1.1", Content: fmt.Sprintf("listeners: [{address: [127.0.0.1, 127.0.0.2], port: %d}]\n"+
 			"pools: [{name: app, port: %s}]\nroutes: [{pool: app}]\ndistributor: {access_log: '-'}", x.web.Port(), nettest.Port(app))})
 	})
 	runtest.Start(t, d1.Run)
@@ -57,13 +56,13 @@ func TestUpgradeInCluster(t *testing.T) {
 		}
 	}
 	member := func(weight uint32) {
-		publish(gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: weight})
+		publish(gossip.AgentRecord.Key(), gossip.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: weight})
 		polltest.Until(t, fmt.Sprint("the member has weight ", weight), func() bool {
 			pools := x.status().Pools
 			return len(pools) == 1 && len(pools[0].Servers) == 1 && pools[0].Servers[0].Weight == int(weight)
 		})
 	}
-	publish(gossip.DirectorRecord.Key(), api.Director{Spec: api.Spec{Version: "1.1"}})
+	publish(gossip.DirectorRecord.Key(), gossip.Director{Spec: gossip.Spec{Version: "1.1"}})
 	filetest.Replace(t, x.file, fmt.Sprintf("distributor: {threads: 1, socket: %s, acme_storage: acme.json}\nhttp: {listen: \"\"}\n"+
 		"cluster: {name: l1, address: %s2, key_file: %s, voters: [{name: d1, address: %[2]s1}]}\n", x.socket, network, key))
 	old := x.start()

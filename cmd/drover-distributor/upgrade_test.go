@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/daemontest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -266,29 +267,29 @@ func TestDrainSurvivesReloadUpgradeAndRestart(t *testing.T) {
 		if err == nil {
 			defer func() { _ = c.Close() }()
 		}
-		if (err == nil && echoes(c)) != (state == api.In) {
+		if (err == nil && echoes(c)) != (state == admin.In) {
 			t.Errorf("%s, a new session does not match the state %s", when, state)
 		}
 	}
 	echoes(session)
 	drain(false)
-	expect("at first", api.Draining)
+	expect("at first", admin.Draining)
 	p.Signal(syscall.SIGHUP)
 	polltest.Until(t, "the file is reloaded", func() bool { return strings.Contains(p.Log(), "file read") })
-	expect("after a reload", api.Draining)
+	expect("after a reload", admin.Draining)
 	pid, err := x.upgrade()
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect("after an upgrade", api.Draining)
+	expect("after an upgrade", admin.Draining)
 	_ = session.Close()
-	expect("without sessions", api.Drained)
+	expect("without sessions", admin.Drained)
 	_ = syscall.Kill(pid, syscall.SIGKILL)
 	p.Wait()
 	x.start().Ready()
-	expect("after a restart", api.Drained)
+	expect("after a restart", admin.Drained)
 	drain(true)
-	expect("after the drain", api.In)
+	expect("after the drain", admin.In)
 }
 
 // systemd signals only the current process, and kills the others once it has ended. Other supervisors signal all of them.

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -94,7 +93,7 @@ func TestDrainExtendsTimeout(t *testing.T) {
 	})
 	defer func() { cancel(); <-left }()
 	<-d.Ready()
-	if err := gossip.DirectorRecord.Publish(d, api.Director{Spec: api.Spec{Hash: "1"},
+	if err := gossip.DirectorRecord.Publish(d, gossip.Director{Spec: gossip.Spec{Hash: "1"},
 		Pools: map[string][]netip.Addr{"web": vips[:1]}, Drained: []string{"web1"}}); err != nil {
 		t.Fatal(err)
 	}

@@ -5,24 +5,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Each repair is returned once. Repairs older than the first report of a node are ignored.
 func TestUnreportedRepairs(t *testing.T) {
-	at := func(s int64, what string) gossip.Repair { return gossip.Repair{When: time.Unix(s, 0), What: what} }
+	at := func(s int64, what string) admin.Repair { return admin.Repair{When: time.Unix(s, 0), What: what} }
 	r := repairs{}
 	for i, step := range []struct {
-		list []gossip.Repair
+		list []admin.Repair
 		want []string
 	}{
-		{[]gossip.Repair{at(1, "a")}, nil},
-		{[]gossip.Repair{at(1, "a"), at(2, "b"), at(3, "c")}, []string{"b", "c"}},
-		{[]gossip.Repair{at(1, "a"), at(2, "b"), at(3, "c")}, nil},
-		{[]gossip.Repair{at(3, "c"), at(9000, "d")}, []string{"d"}}, // the clock of the host was ahead,
-		{[]gossip.Repair{at(9000, "d"), at(4, "e")}, []string{"e"}}, // and is correct again
+		{[]admin.Repair{at(1, "a")}, nil},
+		{[]admin.Repair{at(1, "a"), at(2, "b"), at(3, "c")}, []string{"b", "c"}},
+		{[]admin.Repair{at(1, "a"), at(2, "b"), at(3, "c")}, nil},
+		{[]admin.Repair{at(3, "c"), at(9000, "d")}, []string{"d"}}, // the clock of the host was ahead,
+		{[]admin.Repair{at(9000, "d"), at(4, "e")}, []string{"e"}}, // and is correct again
 		{nil, nil}, // the agent was restarted
-		{[]gossip.Repair{at(4, "a")}, []string{"a"}},
+		{[]admin.Repair{at(4, "a")}, []string{"a"}},
 	} {
 		var got []string
 		for _, x := range r.unreported("web1", step.list) {
@@ -35,7 +35,7 @@ func TestUnreportedRepairs(t *testing.T) {
 	if got := r.unreported("web2", nil); got != nil {
 		t.Errorf("another node: %v", got)
 	}
-	if got := r.unreported("web2", []gossip.Repair{at(1, "a")}); len(got) != 1 {
+	if got := r.unreported("web2", []admin.Repair{at(1, "a")}); len(got) != 1 {
 		t.Errorf("a known node without previous repairs: %v", got)
 	}
 	r.keep(func(node string) bool { return node == "web2" })

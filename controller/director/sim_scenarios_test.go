@@ -187,7 +187,7 @@ func TestStandaloneGrowsAndShrinks(t *testing.T) {
 		addVIP := func(address string) {
 			f, _ := w.director("d1").Specification.InForce()
 			text := strings.Replace(string(f.Spec.Format()), "192.0.2.100", "192.0.2.100\n  - "+address, 1)
-			_, err := w.director("d1").Specification.Change(w.t.Context(), gossip.Change{Content: text}, "")
+			_, err := w.director("d1").Specification.Submit(w.t.Context(), "", admin.Change{Content: text}, "")
 			w.must(err)
 		}
 		w.host("d1").file = standaloneSettings + site("default")
@@ -242,10 +242,10 @@ func TestStandaloneJoinsServingCluster(t *testing.T) {
 func TestConditions(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.found(firstVoters, "", "default")
-		for _, c := range []gossip.Change{{IfVersion: admin.NoVersion}, {IfVersion: "0.0"}, {IfVersion: "1.1", DryRun: true}} {
+		for _, c := range []admin.Change{{IfVersion: admin.NoVersion}, {IfVersion: "0.0"}, {IfVersion: "1.1", DryRun: true}} {
 			for _, name := range []string{"d1", "d2"} {
 				c.Content = "vips: []\nservices: []\n"
-				_, err := w.director(name).Specification.Change(w.t.Context(), c, "")
+				_, err := w.director(name).Specification.Submit(w.t.Context(), "", c, "")
 				var refused *admin.Error
 				if !errors.As(err, &refused) || !refused.Conflict() || refused.Outcome != admin.NotMade {
 					w.t.Errorf("%+v on %s: %v", c, name, err)
@@ -271,7 +271,7 @@ func TestDiscardedChange(t *testing.T) {
 			w.t.Fatalf("abandoned: %v", lost)
 		}
 		w.must(w.promote("d1", ""))
-		_, err = s.Change(w.t.Context(), gossip.Change{}, lost[0].String())
+		_, err = s.Submit(w.t.Context(), "", admin.Change{}, lost[0].String())
 		w.expect(err, "was discarded")
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
@@ -31,7 +30,7 @@ func (w *world) write(name, content string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	_, err := d.Specification.ChangeSource(ctx, "k8s", gossip.Change{Content: content}, "")
+	_, err := d.Specification.Submit(ctx, "k8s", admin.Change{Content: content}, "")
 	return err
 }
 
@@ -131,7 +130,7 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 		w.awaitServed("web s59", "d1", "d2")
 
 		drained := strings.Replace(own, "real_servers: []", "real_servers: [{address: 10.1.0.1, drain: true}]", 1)
-		out, err := s.Change(w.t.Context(), gossip.Change{Content: drained}, "")
+		out, err := s.Submit(w.t.Context(), "", admin.Change{Content: drained}, "")
 		if err != nil || !slices.Contains(out.Outages, "10.1.0.1 is drained, but still gets connections from source k8s") {
 			w.t.Errorf("a drain: %+v, %v", out, err)
 		}
@@ -142,7 +141,7 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 			strings.Replace(own, "name: web", "name: s59", 1),
 			strings.Replace(own, "192.0.2.100, port", "192.0.2.130, port", 1),
 		} {
-			_, err := s.Change(w.t.Context(), gossip.Change{Content: text}, "")
+			_, err := s.Submit(w.t.Context(), "", admin.Change{Content: text}, "")
 			if refused, ok := errors.AsType[*admin.Error](err); !ok || refused.Status != 400 || !strings.Contains(refused.Text, "source k8s") {
 				w.t.Errorf("%s: %v", text, err)
 			}

@@ -58,7 +58,7 @@ func (w *world) edit(name string, change func(string) string) error {
 	}
 	head, _ := d.Specification.Log().Head()
 	content := change(string(head.Content))
-	_, err := d.Specification.Change(ctx, gossip.Change{Content: content, IfVersion: head.Change.String(), Force: true}, "")
+	_, err := d.Specification.Submit(ctx, "", admin.Change{Content: content, IfVersion: head.Change.String(), Force: true}, "")
 	if w.director(name) != d { // the response of a killed process reaches nobody
 		return admin.UnknownOutcome(errors.New("the director was killed"))
 	}

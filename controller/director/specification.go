@@ -90,19 +90,9 @@ func (s *Specification) Leader(ctx context.Context, wait bool) (name string, epo
 	return s.follower.Leader(ctx, wait)
 }
 
-// Change makes a change, here or through the active director, and returns once it is acknowledged. If rollback is a version, Change
-// restores that version instead. An error means that the change was not made, unless it is a [*admin.Error] with an unknown outcome.
-func (s *Specification) Change(ctx context.Context, c gossip.Change, rollback string) (*gossip.Changed, error) {
-	return s.ChangeSource(ctx, "", c, rollback)
-}
-
-// ChangeSource is like [Specification.Change] for the VIPs and services of a source. It changes the specification if source is "".
-func (s *Specification) ChangeSource(ctx context.Context, source string, c gossip.Change, rollback string) (*gossip.Changed, error) {
-	out, err := s.Submit(ctx, source, admin.Change(c), rollback)
-	return (*gossip.Changed)(out), err
-}
-
-// Submit is [Specification.ChangeSource] with the types of the daemon's API.
+// Submit makes a change, here or through the active director, and returns once it is acknowledged. It changes the VIPs and services of a
+// source, or the specification if source is "". If rollback is a version, Submit restores that version instead. An error means that the
+// change was not made, unless it is a [*admin.Error] with an unknown outcome.
 func (s *Specification) Submit(ctx context.Context, source string, c admin.Change, rollback string) (*admin.Changed, error) {
 	return s.changes.Submit(ctx, source, c, rollback)
 }

@@ -7,30 +7,17 @@ import (
 
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
-// TrackerStatus is the state of a tracker on one director.
-type TrackerStatus struct {
-	Director string   `json:"director"`
-	Name     string   `json:"name"`
-	Groups   []string `json:"groups,omitempty"` // nil: all
-	Required bool     `json:"required"`
-	Weight   int      `json:"weight,omitempty"`
-	State    string   `json:"state"`            // passing, failing or pending; with active_only also idle or starting
-	Reason   string   `json:"reason,omitempty"` // why it fails, or last failed if it is idle or starting
-	Port     uint16   `json:"port,omitempty"`   // that it checks on its own host
-	// OtherRole is set if it selects a role, and only fails because the host has another one.
-	OtherRole bool `json:"other_role,omitempty"`
-}
-
 // Trackers returns the trackers in the files of all live directors, sorted by director.
-func (d *Director) Trackers() []TrackerStatus {
+func (d *Director) Trackers() []admin.Tracker {
 	all := d.peers.Trackers()
 	all[d.Settings.Name] = d.ownTrackers()
-	var out []TrackerStatus
+	var out []admin.Tracker
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, t := range all[name].List {
-			out = append(out, TrackerStatus{Director: name, Name: t.Name, Groups: t.Groups, Required: t.Required, Weight: t.Weight,
+			out = append(out, admin.Tracker{Director: name, Name: t.Name, Groups: t.Groups, Required: t.Required, Weight: t.Weight,
 				State: cmp.Or(string(t.Phase), string(t.State)), Reason: t.Reason, Port: t.Port, OtherRole: t.OtherRole})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/director/internal/tracker"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -19,7 +20,7 @@ func awaitFailedTrial(t *testing.T, e *Eligibility) {
 	t.Helper()
 	polltest.Until(t, "the trial has failed", func() bool {
 		list := e.configured.TrialProblems("d1")
-		return len(list) == 1 && list[0].Severity == gossip.Degraded
+		return len(list) == 1 && list[0].Severity == problem.Degraded
 	})
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/letsencrypt/pebble/v2/wfe"
 	"golang.org/x/crypto/acme"
 
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -95,7 +96,7 @@ func serve(t *testing.T, m *Manager, text string) {
 }
 
 // settled waits until each name has a certificate or an error, and no order is in progress.
-func settled(t *testing.T, m *Manager) (list []Status) {
+func settled(t *testing.T, m *Manager) (list []admin.Order) {
 	t.Helper()
 	polltest.Until(t, "all orders have ended", func() bool {
 		list = m.Status()

@@ -6,32 +6,25 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/drover-lb/drover/internal/admin"
 )
 
-// Status is the state of a certificate that a listener needs.
-type Status struct {
-	Name     string    `json:"name"`
-	Expires  time.Time `json:"expires,omitzero"` // zero if none has been issued
-	Next     time.Time `json:"next_order"`
-	Ordering bool      `json:"ordering,omitempty"`
-	Error    string    `json:"error,omitempty"` // of the last order
-}
-
 // Status returns the state of all certificates that the listeners need, sorted by name.
-func (m *Manager) Status() []Status {
+func (m *Manager) Status() []admin.Order {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out, now := []Status{}, time.Now()
+	out, now := []admin.Order{}, time.Now()
 	for id, w := range m.wants {
 		e, leaf := m.state[id], m.leaf(id, w.name)
-		s := Status{Name: w.name, Error: e.Error, Ordering: m.busy[id] || e.By != m.o.Self && now.Sub(e.Ordering) < orderTimeout}
+		s := admin.Order{Name: w.name, Error: e.Error, Ordering: m.busy[id] || e.By != m.o.Self && now.Sub(e.Ordering) < orderTimeout}
 		s.Next = later(e.due(leaf, m.suggested(id, leaf), m.o.Self, nil, now), m.holds[w.from.Directory])
 		if leaf != nil {
 			s.Expires = leaf.NotAfter
 		}
 		out = append(out, s)
 	}
-	slices.SortFunc(out, func(a, b Status) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b admin.Order) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/distributor/acme"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
@@ -19,7 +18,7 @@ import (
 )
 
 // certificateProblems returns the certificates that are not valid, expire soon, or could not be ordered.
-func (s *site) certificateProblems(now time.Time) []api.Problem {
+func (s *site) certificateProblems(now time.Time) []problem.Problem {
 	out := s.proxy.CertificateProblems(now)
 	for _, p := range s.acme.Problems() {
 		next := "retrying"
@@ -69,17 +68,15 @@ func (c certificates) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (s *site) certificateList() api.Certificates {
-	out := api.Certificates{Served: append([]api.Certificate{}, s.reporter.status().Certificates...), Orders: []api.Order{}}
-	for _, x := range s.acme.Status() {
-		out.Orders = append(out.Orders, api.Order(x))
-	}
+	out := api.Certificates{Served: append([]api.Certificate{}, s.reporter.status().Certificates...), Orders: []admin.Order{}}
+	out.Orders = append(out.Orders, s.acme.Status()...)
 	return out
 }
 
 // retryOrders repeats failed orders at once, and returns their names.
 func (s *site) retryOrders(_ context.Context, q api.RetryOrders) (*api.Retried, error) {
 	name := strings.ToLower(strings.TrimSuffix(q.Name, "."))
-	if name != "" && !slices.ContainsFunc(s.acme.Status(), func(x acme.Status) bool { return x.Name == name }) {
+	if name != "" && !slices.ContainsFunc(s.acme.Status(), func(x admin.Order) bool { return x.Name == name }) {
 		return nil, admin.Refuse(http.StatusNotFound, "this distributor orders no certificate for %q (drover certificates lists them)", q.Name)
 	}
 	names, err := s.acme.Retry(name, q.Force)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec/speckeys"
 	"github.com/drover-lb/drover/cluster"
@@ -41,8 +40,8 @@ type member struct {
 	settings  *clusterconf.Options // at the start
 	tickets   *keyshare.Member
 	issued    *sharedCertificates
-	known     []distconf.Member // used only by the goroutine that calls learn
-	announced api.Distributing  // used only by the goroutine that calls announce
+	known     []distconf.Member   // used only by the goroutine that calls learn
+	announced gossip.Distributing // used only by the goroutine that calls announce
 
 	// inherited are the members that the previous process knew. They stay until the cluster has had time to report them again.
 	inherited []distconf.Member
@@ -165,7 +164,7 @@ func (m *member) down() (out, held map[netip.Addr][]uint16) {
 }
 
 // fetch requests the distributors' part of the specification from a director, if one has a newer version than have.
-func (m *member) fetch(ctx context.Context, have string) (*api.Distribution, error) {
+func (m *member) fetch(ctx context.Context, have string) (*gossip.Distribution, error) {
 	known, _ := replica.ParseVersion(have) // "" is older than every version
 	from := ""
 	for name, d := range gossip.DirectorRecord.Alive(m.node) {
@@ -182,7 +181,7 @@ func (m *member) fetch(ctx context.Context, have string) (*api.Distribution, err
 }
 
 // announce reports the state of this distributor to the directors if it has changed.
-func (m *member) announce(d api.Distributing) error {
+func (m *member) announce(d gossip.Distributing) error {
 	if reflect.DeepEqual(d, m.announced) {
 		return nil
 	}

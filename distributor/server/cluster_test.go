@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -48,19 +47,19 @@ func TestMembersOfPoolsComeFromTheCluster(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", what, got, w)
 			}
 		}
-		publish(web1, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a1, Weight: 3})
-		publish(web2, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a2, Weight: 1})
+		publish(web1, gossip.AgentRecord.Key(), gossip.Agent{Pool: "app", Address: a1, Weight: 3})
+		publish(web2, gossip.AgentRecord.Key(), gossip.Agent{Pool: "app", Address: a2, Weight: 1})
 		want("both announce themselves", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 1})
 
 		down := healthcheck.Shared{Services: map[string]map[string]healthcheck.SharedServer{"TCP 10.0.0.100:8080": {"10.0.0.11:8080": {State: "down"}, "10.0.0.12:8080": {State: "up"}}}}
 		publish(d1, healthRecord.Key(), down)
 		want("a director that is not active has checked", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 1})
-		publish(d1, gossip.DirectorRecord.Key(), api.Director{Active: []string{"default"}})
+		publish(d1, gossip.DirectorRecord.Key(), gossip.Director{Active: []string{"default"}})
 		want("the active director has marked web1 down", map[string]int{"web1 10.0.0.11:8080": 0, "web2 10.0.0.12:8080": 1})
 		publish(d1, healthRecord.Key(), healthcheck.Shared{})
-		publish(web2, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a2, Weight: 1, Draining: true})
+		publish(web2, gossip.AgentRecord.Key(), gossip.Agent{Pool: "app", Address: a2, Weight: 1, Draining: true})
 		want("web2 drains", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 0})
-		publish(web1, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a1, Weight: 3,
+		publish(web1, gossip.AgentRecord.Key(), gossip.Agent{Pool: "app", Address: a1, Weight: 3,
 			Down: map[string]string{"TCP 10.0.0.100:80": "connection refused"}})
 		want("another service is down at web1", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 0})
 		leave()

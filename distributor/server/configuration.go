@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/api/web"
@@ -23,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/distributor/server/upgrade"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -39,10 +39,10 @@ const pollInterval = time.Second
 type site struct {
 	*daemon.Process
 	own             *distconf.File
-	member          *member                          // nil: not in a cluster
-	shared          *distconf.File                   // configuration from the cluster's specification, if own has none; nil: not received yet
-	distribution    atomic.Pointer[api.Distribution] // the source of shared; never nil
-	rejected        string                           // why a newer specification was rejected
+	member          *member                             // nil: not in a cluster
+	shared          *distconf.File                      // configuration from the cluster's specification, if own has none; nil: not received yet
+	distribution    atomic.Pointer[gossip.Distribution] // the source of shared; never nil
+	rejected        string                              // why a newer specification was rejected
 	rejectedVersion string
 	working         lastWorking
 	invalid         string // why the changed file was rejected
@@ -173,7 +173,7 @@ func (s *site) awaitCluster(ctx context.Context, changed <-chan struct{}) {
 }
 
 // newer returns a newer valid configuration from the cluster and the message that contained it, or nil if there is none.
-func (s *site) newer(ctx context.Context) (*distconf.File, *api.Distribution) {
+func (s *site) newer(ctx context.Context) (*distconf.File, *gossip.Distribution) {
 	if !s.own.Replicated || s.upgrading.Load() { // see reload
 		return nil, nil
 	}
@@ -209,7 +209,7 @@ func (s *site) reject(version string, err error) {
 }
 
 // accept records that a specification of the cluster is in effect.
-func (s *site) accept(d *api.Distribution) {
+func (s *site) accept(d *gossip.Distribution) {
 	s.distribution.Store(d)
 	s.rejected, s.rejectedVersion, s.working.restored = "", "", false
 	wakeup.Signal(s.working.changed)
@@ -239,7 +239,7 @@ func (s *site) learn(ctx context.Context) {
 		}
 	}
 	s.updateReserves()
-	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Rejected: s.rejectedVersion,
+	d := gossip.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Rejected: s.rejectedVersion,
 		Engine: string(s.proxy.Engine()), Sessions: map[string]time.Time{}, Failures: map[string]string{}}
 	failures, notices := s.reporter.accessProblems()
 	d.Certificates = slices.Concat(s.reporter.lastObserved().fileWarnings(), failures, notices)
@@ -322,11 +322,11 @@ func (s *site) reload(why string) {
 	if err != nil {
 		s.own, s.invalid = old, err.Error()
 		s.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
-		s.events.Add(api.Event{Kind: "reload", Level: "error", Text: "the changed file is rejected: " + s.invalid})
+		s.events.Add(admin.Event{Kind: "reload", Level: "error", Text: "the changed file is rejected: " + s.invalid})
 		return
 	}
 	s.loaded.Store(&signature)
-	s.events.Add(api.Event{Kind: "reload", Level: "info", Text: "the file was reloaded (" + why + ")"})
+	s.events.Add(admin.Event{Kind: "reload", Level: "info", Text: "the file was reloaded (" + why + ")"})
 	if !reflect.DeepEqual(old.Cluster, f.Cluster) {
 		s.Log.Warn("changes of the cluster section take effect at the next start")
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -48,20 +47,20 @@ func TestConfigurationFromTheCluster(t *testing.T) {
 
 	key := filepath.Join(t.TempDir(), "key")
 	clustertest.WriteKey(t, key)
-	var current atomic.Pointer[api.Distribution]
+	var current atomic.Pointer[gossip.Distribution]
 	d1 := clusterNode(t, "d1", key, cluster.Director, func(n *cluster.Node) {
 		n.HandleRequest(gossip.KindDistribution, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(current.Load()) })
 	})
 	publish := func(version, routes string) {
 		t.Helper()
-		current.Store(&api.Distribution{Version: version, Content: fmt.Sprintf("{listeners: [{address: 127.0.0.1, port: %s}], pools: [{name: app, port: %s}], %s}", port, back, routes)})
-		if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Source: "replicated", Version: version}}); err != nil {
+		current.Store(&gossip.Distribution{Version: version, Content: fmt.Sprintf("{listeners: [{address: 127.0.0.1, port: %s}], pools: [{name: app, port: %s}], %s}", port, back, routes)})
+		if err := gossip.DirectorRecord.Publish(d1, gossip.Director{Spec: gossip.Spec{Source: "replicated", Version: version}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	publish("1.1", "routes: [{pool: app}]")
 	web1 := clusterNode(t, "web1", key, cluster.RealServer, func(*cluster.Node) {}, d1.Address())
-	if err := gossip.AgentRecord.Publish(web1, api.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: 1}); err != nil {
+	if err := gossip.AgentRecord.Publish(web1, gossip.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: 1}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -74,10 +73,10 @@ cluster: {name: l1, address: "%s", key_file: %s, voters: [{name: d1, address: "%
 	publish("1.2", "routes: [{path: /new, answer: {body: new}}, {pool: app}]")
 	eventually(t, "the new route is in force", func() bool { return ask("http://"+at+"/new") == "new" && ask("http://"+at) == "web1" })
 
-	seen := func(ok func(api.Distributing) bool) func() bool {
+	seen := func(ok func(gossip.Distributing) bool) func() bool {
 		return func() bool {
 			for _, r := range gossip.DistributorRecord.Raw(d1) {
-				var d api.Distributing
+				var d gossip.Distributing
 				if r.Node == "l1" && json.Unmarshal(r.Value, &d) == nil && ok(d) {
 					return true
 				}
@@ -85,9 +84,9 @@ cluster: {name: l1, address: "%s", key_file: %s, voters: [{name: d1, address: "%
 			return false
 		}
 	}
-	eventually(t, "the director knows", seen(func(d api.Distributing) bool { return d.Version == "1.2" && d.Error == "" && d.Routes == 2 }))
+	eventually(t, "the director knows", seen(func(d gossip.Distributing) bool { return d.Version == "1.2" && d.Error == "" && d.Routes == 2 }))
 	publish("1.3", "routes: [{pool: gone}]")
-	eventually(t, "the director knows what is wrong", seen(func(d api.Distributing) bool { return d.Version == "1.2" && d.Error != "" }))
+	eventually(t, "the director knows what is wrong", seen(func(d gossip.Distributing) bool { return d.Version == "1.2" && d.Error != "" }))
 	if got := ask("http://" + at + "/new"); got != "new" {
 		t.Errorf("after an invalid specification: got %q, want the previous configuration", got)
 	}

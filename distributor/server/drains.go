@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
@@ -117,7 +118,7 @@ func (s *site) loadDrains() {
 		return
 	}
 	var list drainList
-	b, err := textfile.ReadFile(s.drainsFile(), api.MaxBody)
+	b, err := textfile.ReadFile(s.drainsFile(), apiconn.MaxBody)
 	if err == nil {
 		err = json.Unmarshal(b, &list)
 	}
@@ -275,11 +276,11 @@ func (s *site) setDrains(u *access.User, q *admin.Drain) (*admin.Changed, error)
 }
 
 // change returns the list after a request for the servers in found, and the events. It adds the effects that u may see to out.
-func (l drainList) change(u *access.User, found drainList, q *admin.Drain, out *admin.Changed) (next drainList, events []api.Event) {
+func (l drainList) change(u *access.User, found drainList, q *admin.Drain, out *admin.Changed) (next drainList, events []admin.Event) {
 	next = slices.Clone(l)
 	for _, x := range found {
 		effect := drains.Effect{Service: x.Pool, Server: x.Server, Pool: true, End: q.End}
-		e := api.Event{Kind: "drain", Level: "info", Service: x.Pool, Server: x.Server, State: api.Draining}
+		e := admin.Event{Kind: "drain", Level: "info", Service: x.Pool, Server: x.Server, State: admin.Draining}
 		verb := "has started to drain"
 		switch running, before := next.of(x.Pool, x.Server), len(next); {
 		case q.End:
@@ -287,7 +288,7 @@ func (l drainList) change(u *access.User, found drainList, q *admin.Drain, out *
 				return d.Pool == x.Pool && (belongsTo(x.Server, d.Server) || belongsTo(d.Server, x.Server))
 			})
 			effect.WasDrained, effect.Modified = len(next) < before, len(next) < before
-			e.State, verb = api.In, "has ended the drain of"
+			e.State, verb = admin.In, "has ended the drain of"
 		case running != nil:
 			effect.WasDrained, effect.Modified = true, setDeadline(running, q)
 			verb = "has changed the deadline of the drain of"

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/internal/admin"
 )
@@ -18,7 +17,7 @@ func (s *site) publishState() {
 				states[key] = verdict.OtherRoleInPool
 			}
 			if x.Drained && x.Active == 0 {
-				states[key] = api.Drained
+				states[key] = admin.Drained
 			}
 			if e, ok := eventOf(x, s.states[key], states[key]); ok {
 				e.Service, e.Server, e.Text = p.Name, x.Name, p.Name+"/"+x.Name+e.Text
@@ -30,19 +29,19 @@ func (s *site) publishState() {
 }
 
 // eventOf returns the event for a change of a server's state. before is "" for a new server. The text lacks its subject.
-func eventOf(x *admin.BalanceServerStatus, before, now string) (api.Event, bool) {
+func eventOf(x *admin.BalanceServerStatus, before, now string) (admin.Event, bool) {
 	switch {
 	case before == now:
 	case now == "down":
-		return api.Event{Kind: "health", Level: "warn", State: "down", Text: " is down: " + x.Reason}, true
+		return admin.Event{Kind: "health", Level: "warn", State: "down", Text: " is down: " + x.Reason}, true
 	case now == verdict.OtherRoleInPool:
-		return api.Event{Kind: "health", Level: "info", State: "down", Text: " gets no requests: " + x.Reason}, true
+		return admin.Event{Kind: "health", Level: "info", State: "down", Text: " gets no requests: " + x.Reason}, true
 	case now == "failed":
-		return api.Event{Kind: "health", Level: "warn", State: "down", Text: " is ejected after failed requests"}, true
+		return admin.Event{Kind: "health", Level: "warn", State: "down", Text: " is ejected after failed requests"}, true
 	case now == "up" && (before == "down" || before == "failed" || before == verdict.OtherRoleInPool):
-		return api.Event{Kind: "health", Level: "info", State: "up", Text: " is up"}, true
-	case now == api.Drained && before != "":
-		return api.Event{Kind: "drain", Level: "info", State: api.Drained, Text: " is drained"}, true
+		return admin.Event{Kind: "health", Level: "info", State: "up", Text: " is up"}, true
+	case now == admin.Drained && before != "":
+		return admin.Event{Kind: "drain", Level: "info", State: admin.Drained, Text: " is drained"}, true
 	}
-	return api.Event{}, false
+	return admin.Event{}, false
 }

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/textfile"
 )
@@ -18,8 +19,8 @@ import (
 // lastWorking is the file with the last specification that this distributor has served.
 type lastWorking struct {
 	path    string
-	stored  api.Distribution // the content of the file at the start; zero if there was none
-	changed chan struct{}    // capacity 1: another specification is in effect
+	stored  gossip.Distribution // the content of the file at the start; zero if there was none
+	changed chan struct{}       // capacity 1: another specification is in effect
 	// restored means that the distributor serves stored, so any version of a director replaces it, even an older one.
 	restored bool
 }
@@ -30,8 +31,8 @@ func (s *site) loadLastWorking() {
 	config, _ := filepath.Abs(s.Config) // fails only without a working directory
 	w.path = filepath.Join(filepath.Dir(s.own.Distributor.ACMEStorage), fmt.Sprintf("specification-%08x.json", uint32(hashOf(config))))
 	w.changed = make(chan struct{}, 1)
-	b, err := textfile.ReadFile(w.path, api.MaxBody)
-	var d api.Distribution
+	b, err := textfile.ReadFile(w.path, apiconn.MaxBody)
+	var d gossip.Distribution
 	if err == nil {
 		err = json.Unmarshal(b, &d)
 	}
@@ -43,7 +44,7 @@ func (s *site) loadLastWorking() {
 }
 
 // differsFrom reports whether there is a stored specification that could be served instead of d.
-func (w *lastWorking) differsFrom(d *api.Distribution) bool {
+func (w *lastWorking) differsFrom(d *gossip.Distribution) bool {
 	return w.stored.Content != "" && w.stored.Content != d.Content
 }
 
@@ -95,7 +96,7 @@ func (s *site) keepLastWorking(ctx context.Context) {
 	}
 }
 
-func writeDistribution(path string, d *api.Distribution) error {
+func writeDistribution(path string, d *gossip.Distribution) error {
 	b, err := json.Marshal(d)
 	err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o755))
 	if err != nil {

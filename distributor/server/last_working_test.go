@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -32,13 +31,13 @@ func TestRejectedSpecifications(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = occupied.Close() })
-	var current atomic.Pointer[api.Distribution]
+	var current atomic.Pointer[gossip.Distribution]
 	d1 := clusterNode(t, "d1", key, cluster.Director, func(n *cluster.Node) {
 		n.HandleRequest(gossip.KindDistribution, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(current.Load()) })
 	})
 	publish := func(version, content string) {
-		current.Store(&api.Distribution{Version: version, Content: content})
-		if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Version: version}}); err != nil {
+		current.Store(&gossip.Distribution{Version: version, Content: content})
+		if err := gossip.DirectorRecord.Publish(d1, gossip.Director{Spec: gossip.Spec{Version: version}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -55,7 +54,7 @@ func TestRejectedSpecifications(t *testing.T) {
 	await := func(body, rejected string) {
 		t.Helper()
 		polltest.Until(t, "it serves "+body+" and rejects "+rejected, func() bool {
-			var d api.Distributing
+			var d gossip.Distributing
 			list := gossip.DistributorRecord.Raw(d1)
 			return len(list) == 1 && list[0].State == cluster.Alive && json.Unmarshal(list[0].Value, &d) == nil && d.Rejected == rejected &&
 				ask("http://"+at.String()) == body

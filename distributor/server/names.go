@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/problem"
@@ -57,11 +56,11 @@ func (s *site) refreshEmptyPools() {
 
 // lookupProblems returns a problem for each real server that still has addresses although its lookups fail. The status of a pool already
 // has the names without addresses.
-func (s *site) lookupProblems(now time.Time) []api.Problem {
+func (s *site) lookupProblems(now time.Time) []problem.Problem {
 	return failingLookups(s.reporter.view.Load().file, s.names.Results(), now)
 }
 
-func failingLookups(f *distconf.File, known map[string]resolve.Result, now time.Time) (out []api.Problem) {
+func failingLookups(f *distconf.File, known map[string]resolve.Result, now time.Time) (out []problem.Problem) {
 	for i := range f.Pools {
 		p := &f.Pools[i]
 		for _, n := range p.Names {

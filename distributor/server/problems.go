@@ -14,12 +14,12 @@ import (
 
 // observed is the result of [site.observe].
 type observed struct {
-	failing      []api.Problem
+	failing      []problem.Problem
 	routes       []string // whose requests fail because of a critical problem
 	rejected     []string // changes of certificates, passwords and revocation lists that are not in force
 	notices      []string
-	certificates []api.Problem
-	faults       []api.Problem // of checks, lookups and other parts of the process
+	certificates []problem.Problem
+	faults       []problem.Problem // of checks, lookups and other parts of the process
 }
 
 func (x *reporter) lastObserved() *observed { return cmp.Or(x.observed.Load(), new(observed)) }

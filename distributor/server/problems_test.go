@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -34,6 +35,6 @@ routes: [{path: /closed, answer: {status: 503}}, {path: /limited, pool: other, r
 			ask("http://" + at.String() + path)
 		}
 		v, err := c.Verdict(t.Context())
-		return err == nil && v.State == api.Critical && len(v.Problems) == 1 && v.Problems[0].Server == bad
+		return err == nil && v.State == admin.Critical && len(v.Problems) == 1 && v.Problems[0].Server == bad
 	})
 }

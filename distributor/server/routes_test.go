@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes/routestest"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
@@ -91,7 +92,7 @@ func TestRoles(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(tc.route, " ")
 		err := as(tc.user).Do(t.Context(), method, path, tc.in, nil)
-		if e, refused := errors.AsType[*api.Error](err); refused && e.Status != tc.status || !refused && (err != nil || tc.status != 200) {
+		if e, refused := errors.AsType[*admin.Error](err); refused && e.Status != tc.status || !refused && (err != nil || tc.status != 200) {
 			t.Errorf("%s %+v as %s: got %v, want %d", tc.route, tc.in, tc.user, err, tc.status)
 		}
 	}

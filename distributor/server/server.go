@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -129,7 +128,7 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 		tasks:   make(chan func()), renamed: make(chan struct{}, 1), learned: make(chan struct{}, 1), checked: make(chan struct{}, 1),
 		lapsed: make(chan struct{}, 1),
 	}
-	s.distribution.Store(new(api.Distribution))
+	s.distribution.Store(new(gossip.Distribution))
 	if f.Cluster != nil {
 		if s.member, err = newMember(f.Cluster, o.Log); err != nil {
 			return nil, &process.ConfigError{Err: err}

@@ -46,8 +46,8 @@ func (x *reporter) services() api.Services {
 			if reserved {
 				explainReserve(&v.file.Pools[i], &d)
 			}
-			if d.State == api.In {
-				s.State = api.In
+			if d.State == admin.In {
+				s.State = admin.In
 			}
 			s.Counts.Add(d.Counts)
 			s.Traffic.Add(d.Traffic)
@@ -90,7 +90,7 @@ func poolReasons(p *admin.BalanceStatus, state string, failClosed bool) (out []a
 // serverOf converts the state of a real server. drain may be nil.
 func serverOf(x *admin.BalanceServerStatus, drain *api.PoolDrain, results []check.Result) api.Server {
 	d := api.Server{
-		Name: x.Name, Server: x.Address, Listed: true, Forward: "proxy", Weight: uint32(x.Weight), State: api.In, Since: &x.Since,
+		Name: x.Name, Server: x.Address, Listed: true, Forward: "proxy", Weight: uint32(x.Weight), State: admin.In, Since: &x.Since,
 		Counts:  api.Counts{Active: uint64(x.Active)},
 		Traffic: api.Traffic{Connections: x.Requests, InBytes: x.Sent, OutBytes: x.Received},
 	}
@@ -112,9 +112,9 @@ func serverOf(x *admin.BalanceServerStatus, drain *api.PoolDrain, results []chec
 	}
 	switch {
 	case x.State == "off" && (x.Active > 0 || !x.SessionsUntil.IsZero()):
-		d.State = api.Draining
+		d.State = admin.Draining
 	case x.State == "off":
-		d.State = api.Drained
+		d.State = admin.Drained
 	case x.State != "up":
 		d.State = api.Out
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/health/outcome"
 	"github.com/drover-lb/drover/internal/health/risefall"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // reporter reports the state of a distributor. It is safe for concurrent use.
@@ -147,9 +148,9 @@ func (x *reporter) status() api.Distributor {
 }
 
 // addProblems adds problems to a status, also as the texts of its warnings and notices.
-func addProblems(d *api.Distributor, list []api.Problem) {
+func addProblems(d *api.Distributor, list []problem.Problem) {
 	for _, p := range list {
-		if p.Severity == api.Notice {
+		if p.Severity == admin.Notice {
 			d.Notices = append(d.Notices, verdict.Sentence(&p))
 		} else {
 			d.Problems, d.Warnings = append(d.Problems, p), append(d.Warnings, verdict.Sentence(&p))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/resolve"
@@ -22,10 +23,10 @@ import (
 
 // inheritance is the state that a process passes to its successor, which cannot join the cluster before it serves.
 type inheritance struct {
-	Distribution *api.Distribution `json:"distribution,omitempty"`
-	Members      []distconf.Member `json:"members,omitempty"`
-	Drains       []api.PoolDrain   `json:"drains,omitempty"`
-	Events       []api.Event       `json:"events,omitempty"`
+	Distribution *gossip.Distribution `json:"distribution,omitempty"`
+	Members      []distconf.Member    `json:"members,omitempty"`
+	Drains       []api.PoolDrain      `json:"drains,omitempty"`
+	Events       []admin.Event        `json:"events,omitempty"`
 
 	Addresses map[string]resolve.Record `json:"addresses,omitempty"`
 	Retained  map[string][]poolAddress  `json:"retained,omitempty"` // see addressesInUse
@@ -83,7 +84,7 @@ func (s *site) upgrade() (*api.Upgraded, error) {
 	if err != nil {
 		s.upgrading.Store(false)
 		s.Log.Error("upgrade failed; this process continues to serve", "error", err)
-		s.events.Add(api.Event{Kind: "upgrade", Level: "error", Text: "upgrade failed: " + err.Error()})
+		s.events.Add(admin.Event{Kind: "upgrade", Level: "error", Text: "upgrade failed: " + err.Error()})
 		_ = s.do(s.exclusive.ctx, s.resumeReload) // fails only while stopping
 		return nil, admin.Refuse(http.StatusInternalServerError, "%v", err)
 	}

@@ -1,6 +1,10 @@
 package admin
 
-import "time"
+import (
+	"time"
+
+	"github.com/drover-lb/drover/internal/problem"
+)
 
 // RejectedByNode means that a distributor or an agent would reject a change, which was therefore not made.
 const RejectedByNode Code = "rejected_by_node"
@@ -62,11 +66,11 @@ const (
 
 // Verification is the state of a change with [Change.VerifySeconds].
 type Verification struct {
-	Version  string    `json:"version"`
-	Outcome  string    `json:"outcome" enum:"verifying,kept,restored,superseded,not_restored,unknown"`
-	Text     string    `json:"text"`               // the outcome, for people
-	Evidence []Problem `json:"evidence,omitempty"` // the problems that are new since the change
-	InForce  string    `json:"in_force,omitempty"` // the applied version in force at the end, if it is known
+	Version  string            `json:"version"`
+	Outcome  string            `json:"outcome" enum:"verifying,kept,restored,superseded,not_restored,unknown"`
+	Text     string            `json:"text"`               // the outcome, for people
+	Evidence []problem.Problem `json:"evidence,omitempty"` // the problems that are new since the change
+	InForce  string            `json:"in_force,omitempty"` // the applied version in force at the end, if it is known
 	// NotObserved describes what a kept change concerns, but has no evidence for, such as "clients of service web".
 	NotObserved []string `json:"not_observed,omitempty"`
 }

@@ -19,8 +19,8 @@ type Verdict struct {
 	// Summary describes the most severe problems in a few words; "" if State is Healthy.
 	Summary string `json:"summary,omitempty"`
 	// Counts describes the size and state of the site, such as "1 of 1 VIP served, 2 of 2 services in, 4 of 4 real servers in".
-	Counts   string    `json:"counts"`
-	Problems []Problem `json:"problems"` // the most severe first
+	Counts   string            `json:"counts"`
+	Problems []problem.Problem `json:"problems"` // the most severe first
 }
 
 // Code returns the exit status of a monitoring plugin for the verdict: 0, 1, 2, or 3 for unknown.
@@ -35,6 +35,3 @@ func (v *Verdict) Code() int {
 	}
 	return 3
 }
-
-// Problem is one reason for a verdict.
-type Problem = problem.Problem

@@ -19,6 +19,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -126,7 +127,7 @@ func (cl *clients) swap(h *host, o *operation, byCommand bool) {
 		cl.command(h, o, content, "apply", "--if-version", doc.Version, "-f", "-")
 		return
 	}
-	_ = cl.put(cl.c.ctx, h, o, api.Change{Content: content, IfVersion: doc.Version})
+	_ = cl.put(cl.c.ctx, h, o, admin.Change{Content: content, IfVersion: doc.Version})
 }
 
 // read returns the specification in force. A director's copy may be stale or unacknowledged, so read confirms it with a conditional change
@@ -137,7 +138,7 @@ func (cl *clients) read(ctx context.Context, h *host) (*api.Document, error) {
 		return nil, err
 	}
 	s := parseState(doc.Content)
-	return doc, cl.put(ctx, h, &operation{before: s, after: s}, api.Change{Content: doc.Content, IfVersion: doc.Version})
+	return doc, cl.put(ctx, h, &operation{before: s, after: s}, admin.Change{Content: doc.Content, IfVersion: doc.Version})
 }
 
 func document(ctx context.Context, h *host) (*api.Document, error) {
@@ -156,7 +157,7 @@ func (cl *clients) command(h *host, o *operation, stdin string, args ...string) 
 	o.text = text
 	switch status {
 	case 0:
-		var response api.Changed
+		var response admin.Changed
 		if err := json.Unmarshal(stdout, &response); err != nil {
 			cl.c.t.Errorf("failed to read the output: %v: %s", err, text)
 		}
@@ -169,10 +170,10 @@ func (cl *clients) command(h *host, o *operation, stdin string, args ...string) 
 	}
 }
 
-func (cl *clients) put(ctx context.Context, h *host, o *operation, change api.Change) error {
+func (cl *clients) put(ctx context.Context, h *host, o *operation, change admin.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
-	var response api.Changed
+	var response admin.Changed
 	o.begin, o.via = cl.c.log.now(), h.name
 	err := h.api.Do(ctx, http.MethodPut, "/v1/spec", change, &response)
 	o.stored = response.Stored
@@ -191,12 +192,12 @@ func (cl *clients) put(ctx context.Context, h *host, o *operation, change api.Ch
 
 // outcomeOf returns the outcome that the API has reported.
 func outcomeOf(err error) outcome {
-	var rejected *api.Error
+	var rejected *admin.Error
 	var transport *net.OpError
 	switch {
 	case err == nil:
 		return inForce
-	case errors.As(err, &rejected) && rejected.Outcome != api.Unknown, errors.As(err, &transport) && transport.Op == "dial":
+	case errors.As(err, &rejected) && rejected.Outcome != admin.Unknown, errors.As(err, &transport) && transport.Op == "dial":
 		return notMade
 	}
 	return unknown

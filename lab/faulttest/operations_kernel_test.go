@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 // drain is the drain of a real server in one service.
@@ -116,7 +117,7 @@ func (c *cluster) changeForwarding(rng *rand.Rand) string {
 			}
 			next := paths[slices.IndexFunc(paths, func(f forwarding) bool { return f != current })]
 			o := &operation{action: fmt.Sprintf("change %s from %s to %s in", s.name, current.name, next.name)}
-			_ = c.clients.put(c.ctx, h, o, api.Change{Content: before + next.text + after, IfVersion: doc.Version}) // it records the outcome
+			_ = c.clients.put(c.ctx, h, o, admin.Change{Content: before + next.text + after, IfVersion: doc.Version}) // it records the outcome
 			if o.outcome != notMade {
 				return
 			}

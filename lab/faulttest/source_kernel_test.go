@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -44,9 +45,9 @@ func (w *sourceWriter) write(h *host) error {
 	ctx, cancel := context.WithTimeout(w.c.ctx, cmdline.ClusterTimeout)
 	defer cancel()
 	w.weight++
-	var response api.Changed
+	var response admin.Changed
 	o := &operation{key: sourceName, value: fmt.Sprint(w.weight), begin: w.c.log.now(), via: h.name, round: w.c.clients.round.Load()}
-	err := h.api.Do(ctx, http.MethodPut, api.SourcePath(sourceName), api.Change{Content: sourceContent(w.weight)}, &response)
+	err := h.api.Do(ctx, http.MethodPut, api.SourcePath(sourceName), admin.Change{Content: sourceContent(w.weight)}, &response)
 	o.end, o.outcome, o.stored = w.c.log.now(), outcomeOf(err), response.Stored
 	o.text = fmt.Sprintf("%s: weight %d: version %s is on %v: %v", h.name, w.weight, response.Version, response.Stored, err)
 	w.c.log.logf("source", "%s", o)

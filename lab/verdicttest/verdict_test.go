@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 var (
@@ -60,7 +60,7 @@ func (s *site) verdicts() (states []string, text string) {
 	for _, h := range directors {
 		client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.socket(h)) }}}
-		v := api.Verdict{State: api.Undetermined}
+		v := admin.Verdict{State: admin.Undetermined}
 		if r, err := client.Get("http://director/v1/verdict"); err == nil {
 			_ = json.NewDecoder(r.Body).Decode(&v)
 			_ = r.Body.Close()
@@ -102,7 +102,7 @@ func (s *site) awaitHealthy(what string) {
 	s.t.Helper()
 	s.await(what, func(states []string) bool {
 		failed, all := s.failures(2 * time.Second)
-		return among(states, api.Healthy) && all > 0 && failed == 0
+		return among(states, admin.Healthy) && all > 0 && failed == 0
 	})
 }
 
@@ -125,9 +125,9 @@ func (s *site) matchesClients(states []string) bool {
 	case failed == 0:
 		return false // the fault has no effect yet
 	case 100*failed >= 95*all:
-		return among(states, api.Critical)
+		return among(states, admin.Critical)
 	}
-	return among(states, api.Critical, api.Degraded)
+	return among(states, admin.Critical, admin.Degraded)
 }
 
 func (s *site) play(e *event) {
@@ -142,15 +142,15 @@ func (s *site) play(e *event) {
 	switch {
 	case e.class == harmless:
 		for end := time.Now().Add(harmlessFor); time.Now().Before(end); time.Sleep(time.Second) {
-			if states, text := s.verdicts(); !among(states, api.Healthy) {
+			if states, text := s.verdicts(); !among(states, admin.Healthy) {
 				s.t.Fatalf("%s: a false alarm:%s", name, text)
 			}
 		}
 	case e.class == latent:
-		text = s.await(name, func(states []string) bool { return among(states, api.Degraded) })
+		text = s.await(name, func(states []string) bool { return among(states, admin.Degraded) })
 	case e.night:
 		var found []string
-		text = s.await(name, func(states []string) bool { found = states; return among(states, api.Critical, api.Degraded) })
+		text = s.await(name, func(states []string) bool { found = states; return among(states, admin.Critical, admin.Degraded) })
 		s.quiet.Store(false)
 		s.await(name+", compared with the next clients"+text, func([]string) bool { return s.matchesClients(found) })
 	default:
@@ -184,7 +184,7 @@ func TestEjection(t *testing.T) {
 		t.Log(s.await("ejected", func(states []string) bool {
 			failed, _ := s.failures(time.Second)
 			_, text := s.verdicts()
-			return failed == 0 && among(states, api.Degraded) && strings.Contains(text, "ejected")
+			return failed == 0 && among(states, admin.Degraded) && strings.Contains(text, "ejected")
 		}))
 		repair()
 		s.awaitHealthy("after the repair")
@@ -211,7 +211,7 @@ func TestClosedPort(t *testing.T) {
 				if h == "web2" {
 					t.Log(s.await("only web3 has closed port 443", func(states []string) bool {
 						_, text := s.verdicts()
-						return among(states, api.Degraded) && strings.Contains(text, "port_closed: real server 10.0.0.13")
+						return among(states, admin.Degraded) && strings.Contains(text, "port_closed: real server 10.0.0.13")
 					}))
 				}
 			}
@@ -229,7 +229,7 @@ func TestOrdinaryOperation(t *testing.T) {
 	go func() {
 		defer close(watched)
 		for ; ctx.Err() == nil; time.Sleep(500 * time.Millisecond) {
-			if states, text := s.verdicts(); slices.Contains(states, api.Critical) {
+			if states, text := s.verdicts(); slices.Contains(states, admin.Critical) {
 				t.Errorf("a false alarm:%s", text)
 			}
 		}

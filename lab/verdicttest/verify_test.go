@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 var edits = flag.Int("edits", 200, "the number of random edits in TestVerifiedEdits; 0: each fixed edit once")
@@ -135,7 +135,7 @@ func (s *site) reset() (broken func() int) {
 	for began := time.Now(); ; time.Sleep(time.Second / 2) {
 		failed, all := s.failures(time.Second)
 		states, text := s.verdicts()
-		if all > 0 && failed == 0 && among(states, api.Healthy, api.Degraded) {
+		if all > 0 && failed == 0 && among(states, admin.Healthy, admin.Degraded) {
 			break
 		}
 		if time.Since(began) > 2*patience {
@@ -204,7 +204,7 @@ func (s *site) tryEdit(director, text string) (what, why string, right bool) {
 			failed+lost == 0
 	case v != nil:
 		failed, lost := s.failedSince(began), broken()
-		byRule := slices.ContainsFunc(v.Evidence, func(p admin.Problem) bool { return slices.Contains(undoneWithoutClients, p.Code) })
+		byRule := slices.ContainsFunc(v.Evidence, func(p problem.Problem) bool { return slices.Contains(undoneWithoutClients, p.Code) })
 		if failed+lost == 0 && byRule {
 			return "undone without failed clients", v.Text, v.Outcome == admin.Restored
 		}

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -38,7 +37,7 @@ func TestPoolVIPs(t *testing.T) {
 		}
 		publish := func(n *cluster.Node, hash string, vips ...string) {
 			t.Helper()
-			d := api.Director{Spec: api.Spec{Hash: hash}, Pools: map[string][]netip.Addr{"other": {netip.MustParseAddr("192.0.2.99")}}}
+			d := gossip.Director{Spec: gossip.Spec{Hash: hash}, Pools: map[string][]netip.Addr{"other": {netip.MustParseAddr("192.0.2.99")}}}
 			for _, v := range vips {
 				d.Pools["web"] = append(d.Pools["web"], netip.MustParseAddr(v))
 			}
@@ -81,7 +80,7 @@ func TestPublish(t *testing.T) {
 		if len(list) != 1 || list[0].Key != gossip.AgentRecord.Key() {
 			t.Fatalf("published %+v", list)
 		}
-		var got api.Agent
+		var got gossip.Agent
 		if err := json.Unmarshal(list[0].Value, &got); err != nil {
 			t.Fatal(err)
 		}

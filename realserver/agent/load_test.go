@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -39,7 +38,7 @@ func TestWatchLoad(t *testing.T) {
 		d, _ := gossiptest.JoinWith(t, &net, "d1", cluster.Director, func(n *cluster.Node) { n.Handle(gossip.KindHeartbeat, receive) }, n.Address().String())
 		asks := func(pools ...string) {
 			t.Helper()
-			if err := gossip.DirectorRecord.Publish(d, api.Director{Adaptive: pools}); err != nil {
+			if err := gossip.DirectorRecord.Publish(d, gossip.Director{Adaptive: pools}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Second) // the gossip settles

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/realserver/listening"
 )
 
@@ -27,7 +27,7 @@ func TestClosedPortOfAList(t *testing.T) {
 			at := func(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr("2001:db8::1"), port) }
 			lists := [][]listening.Service{{{Protocol: listening.UDP, At: at(80)}, {Protocol: listening.UDP, At: at(443)}}}
 			var w portWatch
-			var problems []gossip.Problem
+			var problems []problem.Problem
 			step := func(ports []uint16) {
 				var listeners []listening.Listener
 				for _, port := range ports {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/api/doctor/hostwatch"
@@ -87,7 +86,7 @@ func (m *member) reportFaults(ctx context.Context) {
 const joinTime = time.Minute
 
 // watchMembership reports an agent that has no effect, until ctx ends.
-func (m *member) watchMembership(ctx context.Context, record func() api.Agent) {
+func (m *member) watchMembership(ctx context.Context, record func() gossip.Agent) {
 	for pause := joinTime; ; pause = time.Second {
 		select {
 		case <-ctx.Done():
@@ -98,7 +97,7 @@ func (m *member) watchMembership(ctx context.Context, record func() api.Agent) {
 	}
 }
 
-func membershipProblems(name string, a api.Agent, n *cluster.Node) []problem.Problem {
+func membershipProblems(name string, a gossip.Agent, n *cluster.Node) []problem.Problem {
 	usesPool := func(r cluster.Record) bool {
 		d, err := gossip.DistributorRecord.Decode(n, &r)
 		return err != nil || d.Pools > len(d.PoolStates) ||
@@ -119,7 +118,7 @@ func membershipProblems(name string, a api.Agent, n *cluster.Node) []problem.Pro
 }
 
 // servesDirectReturn reports whether a distributor lists an address of this host in a pool with direct return, which needs its agent.
-func servesDirectReturn(name string, a *api.Agent, n *cluster.Node) bool {
+func servesDirectReturn(name string, a *gossip.Agent, n *cluster.Node) bool {
 	own, requested := a.Addresses(), []netip.Addr(nil)
 	for r, d := range gossip.DirectReturnRecord.All(n) {
 		if r.Node == name {
@@ -134,7 +133,7 @@ func servesDirectReturn(name string, a *api.Agent, n *cluster.Node) bool {
 func (m *member) watchHost(ctx context.Context, a *realserver.Agent, cfg func() *agentconf.Config) {
 	var membership sync.WaitGroup
 	defer membership.Wait()
-	membership.Go(func() { m.watchMembership(ctx, func() api.Agent { return agentRecord(m, cfg(), a.Status()) }) })
+	membership.Go(func() { m.watchMembership(ctx, func() gossip.Agent { return agentRecord(m, cfg(), a.Status()) }) })
 	membership.Go(func() { m.reportFaults(ctx) })
 	hostwatch.Run(ctx, m.node, m.log, func() *doctor.Facts {
 		c := *cfg()

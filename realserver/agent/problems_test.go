@@ -30,7 +30,7 @@ func TestVerdictOnAgentWithoutVIP(t *testing.T) {
 		{"web", direct(`{"addresses": ["10.0.1.21"], "servers": ["10.0.1.21"]}`), "healthy"},
 		{"web", direct(`{"servers": ["10.0.0.22"]}`), "degraded: its pool is not used"},
 	} {
-		s := api.RealServer{Agent: api.Agent{Pool: x.pool, Address: netip.MustParseAddr("10.0.0.21")}}
+		s := api.RealServer{Agent: gossip.Agent{Pool: x.pool, Address: netip.MustParseAddr("10.0.0.21")}}
 		n, err := cluster.New(cluster.Options{Name: "web1", Role: cluster.RealServer, Insecure: true, Transport: cluster.Isolated()})
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -96,7 +95,7 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		look := func() {
 			text := "none"
 			for _, r := range gossip.AgentRecord.Raw(d1) {
-				var a api.Agent
+				var a gossip.Agent
 				if err := json.Unmarshal(r.Value, &a); err != nil {
 					t.Error(err)
 				}
@@ -155,7 +154,7 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		expect("no specification yet", ready)
 		publish := func(vips ...netip.Addr) {
 			t.Helper()
-			if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Hash: "h"},
+			if err := gossip.DirectorRecord.Publish(d1, gossip.Director{Spec: gossip.Spec{Hash: "h"},
 				Pools: map[string][]netip.Addr{"web": vips}}); err != nil {
 				t.Fatal(err)
 			}

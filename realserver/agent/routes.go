@@ -43,9 +43,9 @@ func handler(m *member, a *realserver.Agent, cfg func() *agentconf.Config) http.
 	table := routes.Table{
 		routes.Status("Get the state of the agent and its VIPs", status),
 		routes.Verdict(evaluate),
-		routes.Restart(func(ctx context.Context) (api.RestartTurn, error) {
+		routes.Restart(func(ctx context.Context) (gossip.RestartTurn, error) {
 			if m == nil || m.keeper == nil {
-				return api.RestartTurn{}, admin.Refuse(http.StatusNotFound, "this agent does not vote")
+				return gossip.RestartTurn{}, admin.Refuse(http.StatusNotFound, "this agent does not vote")
 			}
 			return gossip.AwaitRestart(ctx, m.node, initial.Cluster.Names())
 		}),

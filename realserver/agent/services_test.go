@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -49,7 +48,7 @@ func TestLastHeartbeat(t *testing.T) {
 			services map[string][]string
 			lasts    int64
 		}{{map[string][]string{"web": {"TCP 192.0.2.10:80"}}, 0}, {nil, 1}} {
-			if err := gossip.DirectorRecord.Publish(d, api.Director{Spec: api.Spec{Hash: "h"}, Services: x.services}); err != nil {
+			if err := gossip.DirectorRecord.Publish(d, gossip.Director{Spec: gossip.Spec{Hash: "h"}, Services: x.services}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Second) // the gossip settles

@@ -7,16 +7,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/realserver"
 )
 
 // agentRecord returns the state of an agent as announced to directors. m is nil outside a cluster.
-func agentRecord(m *member, c *agentconf.Config, st realserver.Status) api.Agent {
-	out := api.Agent{Pool: c.Pool, Pools: c.Pools, Address: c.Address, Weight: c.Weight, VIPs: []api.AgentVIP{}}
+func agentRecord(m *member, c *agentconf.Config, st realserver.Status) gossip.Agent {
+	out := gossip.Agent{Pool: c.Pool, Pools: c.Pools, Address: c.Address, Weight: c.Weight, VIPs: []gossip.AgentVIP{}}
 	for _, x := range st.Repairs {
-		out.Repairs = append(out.Repairs, api.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
+		out.Repairs = append(out.Repairs, admin.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
 	}
 	out.FittedMTU = st.FittedMTU
 	if m != nil {
@@ -36,7 +37,7 @@ func agentRecord(m *member, c *agentconf.Config, st realserver.Status) api.Agent
 	}
 	for _, v := range st.VIPs {
 		ready := v.Bound && (v.Phase == realserver.Silent || v.Phase == realserver.Unproven || v.Phase == realserver.Held)
-		out.VIPs = append(out.VIPs, api.AgentVIP{Address: v.Address, Phase: v.Phase.String(), Ready: ready, Reason: v.Reason})
+		out.VIPs = append(out.VIPs, gossip.AgentVIP{Address: v.Address, Phase: v.Phase.String(), Ready: ready, Reason: v.Reason})
 	}
 	return out
 }
@@ -53,7 +54,7 @@ func (m *member) allDown() map[string]string {
 }
 
 // readiness returns why an agent in this state cannot serve clients.
-func readiness(a api.Agent) error {
+func readiness(a gossip.Agent) error {
 	if a.Draining {
 		return errors.New("the host is draining")
 	}
@@ -66,7 +67,7 @@ func readiness(a api.Agent) error {
 }
 
 // lacksVIP returns an error for a member of a pool without a VIP.
-func lacksVIP(a api.Agent) error {
+func lacksVIP(a gossip.Agent) error {
 	if a.Pool != "" && len(a.VIPs) == 0 {
 		return fmt.Errorf("no director has announced a VIP for the pool %s", strings.Join(a.AllPools(), " or "))
 	}

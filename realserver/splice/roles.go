@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/directreturn"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // This file starts and stops the roles of a host, and publishes them.
@@ -127,7 +128,7 @@ func (a *Agent) reconcile(host func() Host) error {
 		errs = append(errs, err)
 	}
 	record := gossip.DirectReturn{Addresses: n.addresses, Servers: servers, Verifies: true}
-	var problems []gossip.Problem
+	var problems []problem.Problem
 	if a.translator != nil {
 		running, err := a.translate.check(a.host, n)
 		a.mu.Lock()

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
@@ -55,10 +55,10 @@ func handler(isDirector func(name string) bool) cluster.RequestFunc {
 }
 
 // Request returns the findings on the host of a node, which may be this one.
-func Request(ctx context.Context, node *cluster.Node, name string) (*api.Examination, error) {
+func Request(ctx context.Context, node *cluster.Node, name string) (*doctor.Examination, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	out, err := gossip.Call[[]byte, api.Examination](gossip.KindDoctor).Ask(ctx, node, name, nil)
+	out, err := gossip.Call[[]byte, doctor.Examination](gossip.KindDoctor).Ask(ctx, node, name, nil)
 	if errors.Is(err, cluster.ErrUnknownMember) {
 		return nil, admin.Refuse(http.StatusNotFound, "the cluster has no node %.100q (drover members lists them)", name)
 	}

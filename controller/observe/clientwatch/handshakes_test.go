@@ -181,7 +181,7 @@ func TestAvoidedServerIsDegraded(t *testing.T) {
 func TestUnknownClientsOfANewService(t *testing.T) {
 	m := newSimulation(t, threeServers)
 	m.expect("", 0, visits(0, 9, 4, all(noHandshake)))
-	if len(m.problems) != 1 || m.problems[0].Code != problem.NeverServed.Code || m.problems[0].Severity != gossip.Notice {
+	if len(m.problems) != 1 || m.problems[0].Code != problem.NeverServed.Code || m.problems[0].Severity != problem.Notice {
 		t.Errorf("got %+v, want a notice", m.problems)
 	}
 	for _, d := range m.index.spec.Services[0].RealServers {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/handshake"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -55,7 +55,7 @@ type simulation struct {
 	table     map[flow]ipvs.DestKey
 	halfOpen  map[flow]bool
 	down      map[int]bool // by checks
-	problems  []gossip.Problem
+	problems  []problem.Problem
 }
 
 func newSimulation(t *testing.T, services string) *simulation {
@@ -160,7 +160,7 @@ func (m *simulation) round() {
 func (m *simulation) state() string {
 	set := make(map[string]bool)
 	for _, p := range m.problems {
-		if p.Severity != gossip.Notice {
+		if p.Severity != problem.Notice {
 			set[strings.TrimSpace(fmt.Sprint(p.Severity, " ", p.Code, " ", p.Server))] = true
 		}
 	}
@@ -219,5 +219,5 @@ func (m *simulation) expect(want string, within int, sources ...traffic) {
 
 // cause returns the cause of the first problem that is not a notice.
 func (m *simulation) cause() string {
-	return m.problems[slices.IndexFunc(m.problems, func(p gossip.Problem) bool { return p.Severity != gossip.Notice })].Cause
+	return m.problems[slices.IndexFunc(m.problems, func(p problem.Problem) bool { return p.Severity != problem.Notice })].Cause
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/echo"
-	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func withSorry(sorry string) string {
@@ -58,10 +58,10 @@ func TestSorryServerWithoutSYN(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		state echo.State
-		want  gossip.Severity
+		want  problem.Severity
 	}{
-		{"it has never replied", echo.Unverified, gossip.Notice},
-		{"it no longer replies", echo.Lost, gossip.Degraded},
+		{"it has never replied", echo.Unverified, problem.Notice},
+		{"it no longer replies", echo.Lost, problem.Degraded},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := sorryProblem("d1", svc, &echo.Result{Target: s.sorryProbes()[0].Target, State: tt.state})

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -55,7 +54,7 @@ func TestUnwatchedPathIsANotice(t *testing.T) {
 	m := newSimulation(t, threeServers)
 	m.setEchoes(blind, blind)
 	m.expect("", 0)
-	if !slices.ContainsFunc(m.problems, func(p gossip.Problem) bool { return p.Code == problem.NotWatched.Code }) {
+	if !slices.ContainsFunc(m.problems, func(p problem.Problem) bool { return p.Code == problem.NotWatched.Code }) {
 		t.Errorf("got %+v", m.problems)
 	}
 }
@@ -66,7 +65,7 @@ func TestServersOfSourcesNeedNotReturnEchoes(t *testing.T) {
 		m.index.spec.Sources = sources
 		m.setEchoes("gateway=ok to=ok tunnel=unverified", "gateway=ok to=ok")
 		m.expect("", 0)
-		notice := slices.ContainsFunc(m.problems, func(p gossip.Problem) bool { return p.Code == problem.NotWatched.Code })
+		notice := slices.ContainsFunc(m.problems, func(p problem.Problem) bool { return p.Code == problem.NotWatched.Code })
 		if notice != (sources == nil) {
 			t.Errorf("with the sources %v: got %+v", sources, m.problems)
 		}
@@ -110,7 +109,7 @@ func TestUpperThreshold(t *testing.T) {
 		connections uint32
 		want        int
 	}{{7, 0}, {8, 1}, {6, 1}, {5, 0}, {7, 0}} {
-		var problems []gossip.Problem
+		var problems []problem.Problem
 		table[0].Destinations[0].Counts.Inactive = x.connections
 		state, problems = state.update(m.site, table)
 		if len(problems) != x.want {

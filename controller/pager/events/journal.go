@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/textfile"
 )
 
@@ -47,9 +47,9 @@ func (e *Log) Restore(dataDir string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		e.log.Warn("failed to read the events from before this start", "error", err)
 	}
-	var list []api.Event
+	var list []admin.Event
 	for line := range bytes.Lines(text) {
-		var x api.Event
+		var x admin.Event
 		if json.Unmarshal(line, &x) == nil && x.Seq > e.journal.written { // a crash may have damaged a line
 			list, e.journal.written = append(list, x), x.Seq
 		}
@@ -103,7 +103,7 @@ func (e *Log) save(ctx context.Context) {
 }
 
 // write appends new events to the file, or replaces it by all.
-func (j *journal) write(fresh []api.Event, all func() []api.Event) (err error) {
+func (j *journal) write(fresh []admin.Event, all func() []admin.Event) (err error) {
 	if len(fresh) == 0 {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (j *journal) append(lines []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-func encode(list []api.Event) []byte {
+func encode(list []admin.Event) []byte {
 	var b bytes.Buffer
 	for i := range list {
 		_ = json.NewEncoder(&b).Encode(&list[i]) // which cannot fail for this type

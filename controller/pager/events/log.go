@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -57,7 +57,7 @@ func (e *Log) Put(x notify.Event, send bool) {
 	e.log.Log(context.Background(), level, x.Text, "event", x.Kind)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	entry := e.stored.Add(api.Event{Kind: x.Kind, Level: notify.LevelWord(x.Level), Text: x.Text,
+	entry := e.stored.Add(admin.Event{Kind: x.Kind, Level: notify.LevelWord(x.Level), Text: x.Text,
 		Group: x.Group, Service: x.Service, Server: x.Server, State: x.State, Sink: x.Sink})
 	x.Time = entry.When
 	e.remember(&x)
@@ -107,10 +107,10 @@ func (e *Log) LastWarning(kind string) time.Time {
 func (e *Log) RoleChanged() <-chan struct{} { return e.roles }
 
 // After is like [routes.EventLog.After].
-func (e *Log) After(ctx context.Context, seq uint64) []api.Event { return e.stored.After(ctx, seq) }
+func (e *Log) After(ctx context.Context, seq uint64) []admin.Event { return e.stored.After(ctx, seq) }
 
 // All returns the stored events, oldest first.
-func (e *Log) All() []api.Event { return e.stored.All() }
+func (e *Log) All() []admin.Event { return e.stored.All() }
 
 // Drained adds an event for the progress of a drain.
 func (e *Log) Drained(d controller.DrainEvent) {

@@ -10,11 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
-func texts(list []api.Event) string {
+func texts(list []admin.Event) string {
 	var out []string
 	for _, e := range list {
 		out = append(out, fmt.Sprintf("%d %s %s", e.Seq, e.Kind, e.Text))
@@ -83,7 +83,7 @@ func TestWaitForEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := NewLog(slog.New(slog.DiscardHandler))
 		e.Add(slog.LevelInfo, "a", "old")
-		got := make(chan []api.Event)
+		got := make(chan []admin.Event)
 		for range 2 { // each caller gets all events
 			go func() { got <- e.After(t.Context(), 1) }()
 		}

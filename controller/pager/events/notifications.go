@@ -67,7 +67,7 @@ func (t *Notifications) SetDirector(d *director.Director) { t.cluster.Store(d) }
 func (t *Notifications) SetHooks(r *rolehook.Runner) { t.hooks.Store(r) }
 
 // Hooks returns the state of the role hooks.
-func (t *Notifications) Hooks() []rolehook.Status {
+func (t *Notifications) Hooks() []admin.Hook {
 	if r := t.hooks.Load(); r != nil {
 		return r.Status()
 	}

@@ -106,7 +106,7 @@ func TestLateBeginningIsEndedAgain(t *testing.T) {
 	s := newSite(t)
 	s.d1.cutOff = true
 	s.run(30, certificate)
-	s.isolated, s.active = map[string][]api.Problem{"d1": nil}, "d2"
+	s.isolated, s.active = map[string][]problem.Problem{"d1": nil}, "d2"
 	late := *s.d1.ledger.open()[0]
 	s.run(60)
 	s.d1.cutOff = false
@@ -119,7 +119,7 @@ func TestLateBeginningIsEndedAgain(t *testing.T) {
 func TestIsolatedDirectorOnlyReportsThat(t *testing.T) {
 	s := newSite(t)
 	s.run(60, certificate)
-	s.isolated = map[string][]api.Problem{"d2": {vipDown(webVIP), noSpareVote, down("web2")}}
+	s.isolated = map[string][]problem.Problem{"d2": {vipDown(webVIP), noSpareVote, down("web2")}}
 	s.run(10, certificate)
 	s.isolated["d2"] = with(allDown, s.isolated["d2"]...)
 	s.run(60, certificate)
@@ -131,7 +131,7 @@ func TestIsolatedDirectorOnlyReportsThat(t *testing.T) {
 // Its queue drops the message, because another director has served.
 func TestViewOfADirectorThatWasCutOffDoesNotSpread(t *testing.T) {
 	s := newSite(t)
-	s.isolated, s.d2.cutOff = map[string][]api.Problem{"d2": {vipDown(webVIP)}}, true
+	s.isolated, s.d2.cutOff = map[string][]problem.Problem{"d2": {vipDown(webVIP)}}, true
 	s.run(60)
 	s.isolated = nil
 	s.run(60)
@@ -164,7 +164,7 @@ func TestManyEndsAtOnce(t *testing.T) {
 	for _, sinkFails := range []bool{false, true} {
 		s := newSite(t)
 		s.d2.sink = ""
-		var problems []api.Problem
+		var problems []problem.Problem
 		for i := range n {
 			problems = append(problems, problem.CertificateExpires.New(problem.Details{Subject: fmt.Sprint(i, ".pem")}))
 			s.run(20, problems...)

@@ -19,7 +19,7 @@ import (
 const maxWithoutEvidence = 24 * time.Hour
 
 // isSymptom reports whether only clients or echoes show a problem, so that it disappears without them, and with a restart.
-func isSymptom(p *api.Problem) bool {
+func isSymptom(p *problem.Problem) bool {
 	ofServer := p.Is(problem.ServerUnreachable) && p.VIP != "" && p.Severity == problem.Critical
 	return ofServer || p.Is(problem.ClientsFailing, problem.NeverServed, problem.VIPUnreachable, problem.ReturnPath, problem.ClientsMissing)
 }
@@ -48,7 +48,7 @@ func (v *inventory) watchOf(f *finding, poolSizes map[string]int) watch {
 
 // symptomsOf returns known with the codes of the symptoms in a finding.
 func symptomsOf(f *finding, known []string) []string {
-	for _, p := range append([]api.Problem{f.Problem}, f.others...) {
+	for _, p := range append([]problem.Problem{f.Problem}, f.others...) {
 		if isSymptom(&p) {
 			known = union(known, []string{p.Code})
 		}

@@ -17,7 +17,7 @@ import (
 func TestSymptomEndsWithEvidence(t *testing.T) {
 	returnPath := problem.ReturnPath.New(problem.Details{VIP: webVIP, Total: true})
 	for _, c := range []struct {
-		p   api.Problem
+		p   problem.Problem
 		key string
 	}{
 		{unreachable(webVIP), "outage/vip/10.0.0.100"},
@@ -199,7 +199,7 @@ func TestOutageByACertificateDoesNotEndWithItsDistributor(t *testing.T) {
 }
 
 func TestServerThatFailedItsClientsNeedsAClient(t *testing.T) {
-	fails := func(server string) api.Problem {
+	fails := func(server string) problem.Problem {
 		return problem.ServerFails.New(problem.Details{VIP: webVIP, Service: "web", Server: server})
 	}
 	s := newSite(t)
@@ -246,7 +246,7 @@ func TestEvidenceOfDistributors(t *testing.T) {
 	} {
 		v := inventoryOf(&Site{Time: time.Now(), Spec: new(spec.Spec), Cluster: &api.Cluster{Members: []api.Member{
 			{Name: "proxy1", State: c.distributor, Distributor: &c.record},
-			{Name: "app1", State: c.agent, Agent: &api.Agent{Pool: "shop"}},
+			{Name: "app1", State: c.agent, Agent: &gossip.Agent{Pool: "shop"}},
 		}}})
 		e := &entry{finding: finding{loss: loss{object: "pool/shop"}}}
 		if got := v.outcomeOf(&c.w, e); got.ended != c.want {
@@ -292,8 +292,8 @@ func TestRequestsOfALostDistributorDisproveNothing(t *testing.T) {
 }
 
 func TestEvidenceThatAProblemNeeds(t *testing.T) {
-	of := func(k *problem.Kind, d problem.Details) api.Problem { return k.New(d) }
-	onServer := func(k *problem.Kind, vip string, severity problem.Severity) api.Problem {
+	of := func(k *problem.Kind, d problem.Details) problem.Problem { return k.New(d) }
+	onServer := func(k *problem.Kind, vip string, severity problem.Severity) problem.Problem {
 		return of(k, problem.Details{VIP: vip, Service: "web", Server: "web1", Severity: severity})
 	}
 	type needs struct {
@@ -302,7 +302,7 @@ func TestEvidenceThatAProblemNeeds(t *testing.T) {
 		poolSize int
 	}
 	for name, c := range map[string]struct {
-		p    api.Problem
+		p    problem.Problem
 		want needs
 	}{
 		"a server fails its clients": {onServer(problem.ServerUnreachable, webVIP, problem.Critical),

@@ -4,17 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-func onNode(k *problem.Kind, node string) api.Problem { return k.New(problem.Details{Node: node}) }
+func onNode(k *problem.Kind, node string) problem.Problem { return k.New(problem.Details{Node: node}) }
 
-func ofService(k *problem.Kind, service string) api.Problem {
+func ofService(k *problem.Kind, service string) problem.Problem {
 	return k.New(problem.Details{Service: service})
 }
 
-func asCritical(p api.Problem) api.Problem {
+func asCritical(p problem.Problem) problem.Problem {
 	p.Severity = problem.Critical
 	return p
 }
@@ -28,7 +27,7 @@ func TestWhatExplainsAProblem(t *testing.T) {
 	ended := func(reported, _ *entry) { reported.present, reported.last = false, reported.last.Add(-time.Second) }
 	overdue := func(_, e *entry) { e.overdue = true }
 	for i, c := range []struct {
-		reported, p api.Problem
+		reported, p problem.Problem
 		after       int
 		change      func(reported, e *entry)
 		want        bool
@@ -91,7 +90,7 @@ func TestWhatExplainsAProblem(t *testing.T) {
 func TestIncidentThatAProblemJoins(t *testing.T) {
 	tracker, noReplies := onNode(problem.TrackerFails, "d1"), ofService(problem.ServersUnreachable, "web")
 	for name, c := range map[string]struct {
-		reported, p api.Problem
+		reported, p problem.Problem
 		after       int
 		present     bool
 		want        bool

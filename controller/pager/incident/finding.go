@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
 	"github.com/drover-lb/drover/internal/problem"
@@ -35,7 +34,7 @@ const maxKey = 127
 
 // finding is a problem with its place in an incident. For an outage, it is the first of all problems with the same loss.
 type finding struct {
-	api.Problem
+	problem.Problem
 	id      string // identifies it across evaluations and directors
 	key     string // of its incident, unless that is open or shared
 	subject string // what has failed; "" for a consequence or an outage
@@ -45,8 +44,8 @@ type finding struct {
 	delay   time.Duration // for which it must last
 
 	loss     loss
-	others   []api.Problem // of the same outage
-	services []string      // of a real server
+	others   []problem.Problem // of the same outage
+	services []string          // of a real server
 }
 
 // isServer reports whether f is the lesser finding about a failed real server.
@@ -54,7 +53,7 @@ func (f *finding) isServer() bool { return f.Server != "" && f.Is(ofServers...) 
 
 // has reports whether any problem of a finding is of one of the kinds.
 func (f *finding) has(kinds ...*problem.Kind) bool {
-	return f.Is(kinds...) || slices.ContainsFunc(f.others, func(p api.Problem) bool { return p.Is(kinds...) })
+	return f.Is(kinds...) || slices.ContainsFunc(f.others, func(p problem.Problem) bool { return p.Is(kinds...) })
 }
 
 // findings returns the problems that can be part of an incident. A critical problem is an outage, and also a lesser finding, so that an
@@ -86,7 +85,7 @@ func (s *Site) findings(hosts *hosts) []finding {
 }
 
 // classify returns the lesser finding for a problem; one for each voter that it misses.
-func (s *Site) classify(p *api.Problem, hosts *hosts) []finding {
+func (s *Site) classify(p *problem.Problem, hosts *hosts) []finding {
 	f := finding{Problem: *p, id: fmt.Sprint(p.Key()), key: p.Code}
 	if !slices.Contains(neverPlanned, p.Subject) {
 		f.planned = s.Work.Explains(p)
@@ -147,7 +146,7 @@ func (s *Site) withOverdue(list []finding) []finding {
 }
 
 // objectOf returns the service, the pool or the VIP of a problem, as in a key; "" if it has none.
-func objectOf(p *api.Problem) string {
+func objectOf(p *problem.Problem) string {
 	switch {
 	case p.Service != "":
 		return "service/" + p.Service

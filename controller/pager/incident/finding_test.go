@@ -13,10 +13,10 @@ import (
 // Each finding is written as its key, followed by its delay, and by "consequence" if it is neither an outage nor a cause.
 func TestFindings(t *testing.T) {
 	vacant := func(s *site) { s.active = "" }
-	expired := func(d problem.Details) api.Problem { return problem.CertificateExpired.New(d) }
+	expired := func(d problem.Details) problem.Problem { return problem.CertificateExpired.New(d) }
 	for name, c := range map[string]struct {
 		change   func(s *site)
-		problems []api.Problem
+		problems []problem.Problem
 		want     []string
 	}{
 		"notices and handovers": {nil, with(nil, problem.Remark.Newf("x"), problem.Handover.Newf("x")), nil},

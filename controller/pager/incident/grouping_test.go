@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestWavesThatContinue(t *testing.T) {
 	s := newSite(t)
 	three := with(nil, certificate, dropped, noDirector)
 	for _, c := range []struct {
-		problems []api.Problem
+		problems []problem.Problem
 		growing  string
 		want     []string
 	}{
@@ -37,7 +37,7 @@ func TestWavesThatContinue(t *testing.T) {
 func TestWaveGrowsFor30Seconds(t *testing.T) {
 	for _, c := range []struct {
 		key  string
-		p    api.Problem
+		p    problem.Problem
 		age  int
 		want bool
 	}{

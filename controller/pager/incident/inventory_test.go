@@ -8,6 +8,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestCapacityOfAService(t *testing.T) {
@@ -16,13 +17,13 @@ func TestCapacityOfAService(t *testing.T) {
 		working int
 		faulty  bool
 	}{
-		"drained":          {api.Server{State: api.Drained, Drain: new(api.Drain)}, 2, false},
-		"drained and down": {api.Server{State: api.Drained, Drain: new(api.Drain), Health: "down"}, 1, false},
+		"drained":          {api.Server{State: admin.Drained, Drain: new(api.Drain)}, 2, false},
+		"drained and down": {api.Server{State: admin.Drained, Drain: new(api.Drain), Health: "down"}, 1, false},
 		"missing":          {api.Server{State: api.Out}, 1, true},
-		"not checked yet":  {api.Server{State: api.Drained, Reasons: []api.Reason{{Source: "check"}}}, 1, false},
+		"not checked yet":  {api.Server{State: admin.Drained, Reasons: []api.Reason{{Source: "check"}}}, 1, false},
 	} {
 		s := make(Services)
-		s.Add(&api.Service{Name: "web", State: api.In, Servers: []api.Server{c.server, {State: api.In}}})
+		s.Add(&api.Service{Name: "web", State: admin.In, Servers: []api.Server{c.server, {State: admin.In}}})
 		if want := (Capacity{Serves: true, Size: 2, Working: c.working, HasFaulty: c.faulty}); s["web"] != want {
 			t.Errorf("%s: got %+v, want %+v", name, s["web"], want)
 		}
@@ -44,8 +45,8 @@ pools:
 		t.Fatal(err)
 	}
 	members := []api.Member{
-		{Name: "member", State: "alive", Agent: &api.Agent{Pool: "shop"}},
-		{Name: "moved", State: "alive", Agent: &api.Agent{Pool: "blog"}},
+		{Name: "member", State: "alive", Agent: &gossip.Agent{Pool: "shop"}},
+		{Name: "moved", State: "alive", Agent: &gossip.Agent{Pool: "blog"}},
 		{Name: "witness", State: "alive"},
 	}
 	for i := range records {

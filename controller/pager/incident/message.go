@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
@@ -27,7 +26,7 @@ var levels = map[problem.Severity]slog.Level{problem.Degraded: slog.LevelWarn, p
 
 // describe writes the message of an open incident: its first problem, the causes, and then the other problems, including those that wait.
 func describe(in *incident, members []*entry, explained map[*entry][]*entry) {
-	var list []api.Problem
+	var list []problem.Problem
 	for _, e := range members {
 		list = append(append(list, e.Problem), e.others...)
 	}
@@ -39,7 +38,7 @@ func describe(in *incident, members []*entry, explained map[*entry][]*entry) {
 		}
 	}
 	lead := list[0]
-	byCause := func(a, b api.Problem) int { return causeOrder(&a) - causeOrder(&b) }
+	byCause := func(a, b problem.Problem) int { return causeOrder(&a) - causeOrder(&b) }
 	slices.SortStableFunc(list[1:], byCause)
 	in.Title, in.Service, in.Server = cmp.Or(in.Title, phrase.Line(lead.Text, maxSentence)), lead.Service, ""
 	if len(list) == 1 {
@@ -50,14 +49,14 @@ func describe(in *incident, members []*entry, explained map[*entry][]*entry) {
 	in.Text, in.HasCause = text+". Fix: "+fixes(list), list[0].IsCause()
 }
 
-func causeOrder(p *api.Problem) int {
+func causeOrder(p *problem.Problem) int {
 	if p.IsCause() {
 		return 0
 	}
 	return 1
 }
 
-func sentences(list []api.Problem) string {
+func sentences(list []problem.Problem) string {
 	var out []string
 	for i := range list[:min(len(list), maxListed)] {
 		out = append(out, phrase.Line(verdict.Sentence(&list[i]), maxSentence))
@@ -68,7 +67,7 @@ func sentences(list []api.Problem) string {
 	return strings.Join(out, "; ")
 }
 
-func fixes(list []api.Problem) string {
+func fixes(list []problem.Problem) string {
 	var out []string
 	for i := 0; i < len(list) && len(out) < maxFixes; i++ {
 		if fix := phrase.Line(fixOf(&list[i]), maxSentence); fix != "" && !slices.Contains(out, fix) {
@@ -78,7 +77,7 @@ func fixes(list []api.Problem) string {
 	return cmp.Or(strings.Join(out, "; "), "run drover status, and see docs/reference/problems.md for "+list[0].Code)
 }
 
-func fixOf(p *api.Problem) string {
+func fixOf(p *problem.Problem) string {
 	if p.Fix == "" && p.OfCertificate() {
 		return "renew the certificate"
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -27,7 +26,7 @@ func (l loss) key() string {
 	return partialPrefix + l.object
 }
 
-func lossOf(p *api.Problem) loss {
+func lossOf(p *problem.Problem) loss {
 	l := loss{object: objectOf(p)}
 	l.total = p.Total || p.AllClients || p.Is(problem.ServiceDown, problem.VIPDown, problem.PortDown, problem.NoListeners)
 	if l.object == "" && p.OfCertificate() {
@@ -40,7 +39,7 @@ func lossOf(p *api.Problem) loss {
 func (f *finding) isOutage() bool { return f.loss != loss{} }
 
 // outagesOf returns one finding for each loss. Those that name best what clients lose are first.
-func outagesOf(problems []api.Problem) (out []finding) {
+func outagesOf(problems []problem.Problem) (out []finding) {
 	index := make(map[loss]int)
 	for i := range problems {
 		p := &problems[i]

@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
 	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
@@ -38,7 +38,7 @@ func startPager(t *testing.T, n *cluster.Node) (*Pager, channelSinks) {
 }
 
 // evaluate passes some problems of a site to pagers for 10 s.
-func evaluate(s *site, pagers []*Pager, problems ...api.Problem) {
+func evaluate(s *site, pagers []*Pager, problems ...problem.Problem) {
 	for range 5 {
 		for _, p := range pagers {
 			survey := s.survey(problems)

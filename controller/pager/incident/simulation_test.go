@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 var seeds = flag.Int("seeds", 0, "number of simulated histories; 0: the default")
@@ -94,7 +94,7 @@ func (s span) has(second int) bool { return s.from <= second && second < s.to }
 type fault struct {
 	span
 	found   int
-	problem api.Problem
+	problem problem.Problem
 	loses   string // the object whose clients fail; "" for none, or if that depends on other faults
 	symptom bool   // a new process cannot see it
 }
@@ -115,7 +115,7 @@ func randomHistory(r *rand.Rand) *history {
 		from := 2 * r.IntN(faultTime/2)
 		return span{from, from + []int{10, 30, 60, 200, 400}[r.IntN(5)]}
 	}
-	add := func(s span, p api.Problem, loses string, symptom bool) {
+	add := func(s span, p problem.Problem, loses string, symptom bool) {
 		h.faults = append(h.faults, fault{span: s, found: s.from + r.IntN(maxDetection+1), problem: p, loses: loses, symptom: symptom})
 	}
 	servers := func(s span, names ...string) {
@@ -161,7 +161,7 @@ type simulation struct {
 	pagers    []*pagerModel
 	second    int
 	crashed   *director
-	failover  api.Problem
+	failover  problem.Problem
 	changed   int            // when the active director last changed or restarted
 	reachable int            // since when a director has reached the pager without interruption; -1 if none does
 	outages   map[string]int // since when all clients of an object fail
@@ -171,7 +171,7 @@ type simulation struct {
 }
 
 // state returns the objects whose clients fail, and the problems that directors find.
-func (m *simulation) state() (lost []string, problems []api.Problem) {
+func (m *simulation) state() (lost []string, problems []problem.Problem) {
 	actual, found := make(map[string]bool), make(map[string]bool)
 	for _, f := range m.faults {
 		if !f.has(m.second) {
@@ -201,7 +201,7 @@ func (m *simulation) state() (lost []string, problems []api.Problem) {
 	if m.crashed != nil && m.second < m.changed+20 {
 		problems = append(problems, m.failover)
 	}
-	slices.SortStableFunc(problems, func(a, b api.Problem) int { return strings.Compare(a.Text, b.Text) })
+	slices.SortStableFunc(problems, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return lost, problems
 }
 
@@ -351,7 +351,7 @@ func TestOrdersOfOneFailure(t *testing.T) {
 			at := func() int { return r.IntN(maxDetection + 1) }
 			checks := at()
 			h := new(history)
-			add := func(p api.Problem, found, to int) {
+			add := func(p problem.Problem, found, to int) {
 				h.faults = append(h.faults, fault{span: span{0, to}, found: found, problem: p})
 			}
 			for _, name := range []string{"web1", "web2", "web3"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
 	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Site is one evaluation of a site.
@@ -20,7 +21,7 @@ type Site struct {
 	Starting    bool // nodes may still be joining
 	Cluster     *api.Cluster
 	Spec        *spec.Spec // with the members of pools
-	Problems    []api.Problem
+	Problems    []problem.Problem
 	Services    Services
 	Servers     plannedwork.Servers
 	Work        Work
@@ -30,8 +31,8 @@ type Site struct {
 
 // Work is the planned work at a site, as in [plannedwork.Work].
 type Work interface {
-	Explains(*api.Problem) bool
-	Overdue(*api.Problem) (api.Problem, bool)
+	Explains(*problem.Problem) bool
+	Overdue(*problem.Problem) (problem.Problem, bool)
 }
 
 // Capacity describes a service or a pool.

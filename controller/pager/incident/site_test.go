@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -64,11 +65,11 @@ type site struct {
 	drained   []string            // real servers
 	services  map[string][]string // the real servers of each; all are members of its pool
 	vips      []string
-	planned   bool                     // all degraded problems are
-	idle      bool                     // no client or echo arrives
-	unserved  []string                 // the same for some VIPs
-	isolated  map[string][]api.Problem // the problems of a director that is cut off from the others
-	rivals    []api.Rival              // directors that still claim the group
+	planned   bool                         // all degraded problems are
+	idle      bool                         // no client or echo arrives
+	unserved  []string                     // the same for some VIPs
+	isolated  map[string][]problem.Problem // the problems of a director that is cut off from the others
+	rivals    []api.Rival                  // directors that still claim the group
 	sent      []notify.Event
 
 	inMaintenance bool // an unavailable standby is
@@ -124,14 +125,14 @@ func (s *site) cluster(node string) *api.Cluster {
 	return c
 }
 
-func (s *site) Explains(p *api.Problem) bool { return s.planned && p.Severity == problem.Degraded }
+func (s *site) Explains(p *problem.Problem) bool { return s.planned && p.Severity == problem.Degraded }
 
-func (s *site) Overdue(p *api.Problem) (api.Problem, bool) {
+func (s *site) Overdue(p *problem.Problem) (problem.Problem, bool) {
 	return *p, p.Is(problem.NoRedundancy) || (s.inMaintenance && p.Is(problem.StandbyUnavailable))
 }
 
 // survey returns what a director finds, apart from its cluster.
-func (s *site) survey(problems []api.Problem) Site {
+func (s *site) survey(problems []problem.Problem) Site {
 	out := Site{Time: s.now, Spec: new(spec.Spec), Problems: problems, Services: make(Services), Servers: make(plannedwork.Servers), Work: s,
 		ForgetAfter: forgetAfter}
 	var clients clientwatch.Recovery
@@ -148,16 +149,16 @@ func (s *site) survey(problems []api.Problem) Site {
 		down[problems[i].Server] = problems[i].Is(problem.ServerDown)
 	}
 	for name, servers := range s.services {
-		svc, inSpec := api.Service{Name: name, State: api.In}, spec.Service{Name: name}
+		svc, inSpec := api.Service{Name: name, State: admin.In}, spec.Service{Name: name}
 		for _, server := range servers {
-			d := api.Server{Name: server, State: api.In}
+			d := api.Server{Name: server, State: admin.In}
 			switch {
 			case slices.Contains(s.forgotten, server):
 				continue
 			case slices.Contains(s.left, server):
 				d.State, d.Reasons = api.Out, []api.Reason{{Code: api.ReasonLeft}}
 			case slices.Contains(s.drained, server):
-				d.State, d.Drain = api.Drained, new(api.Drain)
+				d.State, d.Drain = admin.Drained, new(api.Drain)
 			case down[server]:
 				d.State, d.Health = api.Out, "down"
 			}
@@ -173,7 +174,7 @@ func (s *site) survey(problems []api.Problem) Site {
 	return out
 }
 
-func (s *site) run(seconds int, problems ...api.Problem) {
+func (s *site) run(seconds int, problems ...problem.Problem) {
 	problems = slices.Clone(problems)
 	problem.Sort(problems)
 	survey := s.survey(problems)
@@ -211,20 +212,20 @@ func (s *site) step(d, other *director, survey Site) {
 }
 
 // inventory returns what d1 finds.
-func (s *site) inventory(problems ...api.Problem) *inventory {
+func (s *site) inventory(problems ...problem.Problem) *inventory {
 	survey := s.survey(problems)
 	survey.Cluster = s.cluster("d1")
 	return inventoryOf(&survey)
 }
 
 // entryOf returns the first finding of a problem, which is its outage if it is critical. It has been present for some seconds.
-func (s *site) entryOf(p api.Problem, seconds int) *entry {
+func (s *site) entryOf(p problem.Problem, seconds int) *entry {
 	v := s.inventory(p)
 	return &entry{finding: v.findings(v.hosts)[0], first: s.now.Add(-time.Duration(seconds) * time.Second), last: s.now, present: true}
 }
 
 // untilMessage returns the seconds from the next evaluation to the one that causes a message, at most 100.
-func (s *site) untilMessage(problems ...api.Problem) (seconds int) {
+func (s *site) untilMessage(problems ...problem.Problem) (seconds int) {
 	s.sent = nil
 	for s.run(2, problems...); len(s.sent) == 0 && seconds < 100; seconds += 2 {
 		s.run(2, problems...)
@@ -258,36 +259,36 @@ func (s *site) expectText(part string, want ...string) {
 }
 
 // failover returns the problem that a successor reports for some seconds.
-func (s *site) failover(from string) api.Problem {
+func (s *site) failover(from string) problem.Problem {
 	return problem.StandbyUnavailable.New(problem.Details{Node: from, Subject: problem.ByFailover, Since: s.now, Text: "failover"})
 }
 
-func down(server string) api.Problem {
+func down(server string) problem.Problem {
 	service := cmp.Or(map[string]string{"mx": "mail", "db": "db"}[server[:2]], "web")
 	return problem.ServerDown.New(problem.Details{Service: service, Server: server, Text: server + " is down", Cause: "refused",
 		Fix: api.SeeChecks})
 }
 
-func serviceDown(name string) api.Problem {
+func serviceDown(name string) problem.Problem {
 	return problem.ServiceDown.New(problem.Details{Service: name, Text: "service " + name + " serves no clients"})
 }
 
-func vipDown(vip string) api.Problem {
+func vipDown(vip string) problem.Problem {
 	return problem.VIPDown.New(problem.Details{VIP: vip, Text: "no director is active for " + vip})
 }
 
-func unreachable(vip string) api.Problem {
+func unreachable(vip string) problem.Problem {
 	return problem.VIPUnreachable.New(problem.Details{VIP: vip, Total: true, Text: vip + " cannot be reached"})
 }
 
-func clientsFail(service string, all bool) api.Problem {
+func clientsFail(service string, all bool) problem.Problem {
 	return problem.ClientsFailing.New(problem.Details{Service: service, VIP: webVIP, AllClients: all,
 		Text: "clients of service " + service + " fail"})
 }
 
 var (
 	outage      = serviceDown("web")
-	allDown     = []api.Problem{down("web1"), down("web2"), down("web3"), outage}
+	allDown     = []problem.Problem{down("web1"), down("web2"), down("web3"), outage}
 	certificate = problem.CertificateExpires.New(problem.Details{Subject: "a.pem", Text: "a.pem expires"})
 	noDirector  = problem.StandbyUnavailable.New(problem.Details{Node: "d1", Text: "d1 could not take over", Fix: "start it"})
 	noSpareVote = problem.QuorumAtRisk.New(problem.Details{Text: "2 of 3 voters are alive"})
@@ -295,4 +296,6 @@ var (
 	shortage    = problem.NoRedundancy.New(problem.Details{Service: "web", Subject: problem.ByDrain, Text: "web has only 1 real server"})
 )
 
-func with(list []api.Problem, more ...api.Problem) []api.Problem { return slices.Concat(list, more) }
+func with(list []problem.Problem, more ...problem.Problem) []problem.Problem {
+	return slices.Concat(list, more)
+}

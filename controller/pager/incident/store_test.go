@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestIncidentsSurviveARestart(t *testing.T) {
@@ -92,7 +92,7 @@ func TestKeysOfALostSenderOf09(t *testing.T) {
 			s.start(s.d2, []byte("[]"))
 			s.run(20, certificate)
 			s.run(60) // d1 ends that one
-			failures := []api.Problem{down("mx1"), down("mx2"), serviceDown("mail")}
+			failures := []problem.Problem{down("mx1"), down("mx2"), serviceDown("mail")}
 			s.run(60, failures...)
 			s.active = "d2"
 			c.takeover(s)

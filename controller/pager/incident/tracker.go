@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -214,7 +213,7 @@ func (t *tracker) replacedServers() map[string]bool {
 // trimReplaced forgets the replaced members whose agents have returned, or that the site has forgotten.
 func (t *tracker) trimReplaced(v *inventory) {
 	isObsolete := func(name string) bool {
-		hasProblem := slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Server == name })
+		hasProblem := slices.ContainsFunc(v.Problems, func(p problem.Problem) bool { return p.Server == name })
 		forgotten := v.hosts.members[name] == nil && !hasProblem
 		return forgotten || v.hosts.alive(name)
 	}

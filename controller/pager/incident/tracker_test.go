@@ -47,7 +47,7 @@ func TestOutageEndsAfter15Seconds(t *testing.T) {
 
 func TestOutageOfAnotherVIPIsAnotherIncident(t *testing.T) {
 	for k, prefix := range map[*problem.Kind]string{problem.VIPDown: "", problem.PortDown: "", problem.VIPUnreachable: "partial-"} {
-		of := func(vip string) api.Problem { return k.New(problem.Details{VIP: vip}) }
+		of := func(vip string) problem.Problem { return k.New(problem.Details{VIP: vip}) }
 		for _, pause := range []int{8, 600} {
 			s := newSite(t)
 			s.run(pause, of("10.0.0.101"))
@@ -68,7 +68,7 @@ func TestOutageOfAnotherServiceIsAnotherIncident(t *testing.T) {
 
 func TestPartialOutageHidesNoTotalOne(t *testing.T) {
 	refused := problem.ClientsRefused.New(problem.Details{Service: "web"})
-	for _, partial := range []api.Problem{refused, clientsFail("web", false)} {
+	for _, partial := range []problem.Problem{refused, clientsFail("web", false)} {
 		s := newSite(t)
 		s.run(60, partial)
 		s.run(60, allDown...)
@@ -115,7 +115,7 @@ func TestSharedOutageThatReturnsGetsItsOwnIncident(t *testing.T) {
 func TestUnrelatedFailurePagesDuringAnOutage(t *testing.T) {
 	storage := problem.Storage.New(problem.Details{Node: "d2"})
 	standby := problem.StandbyUnavailable.New(problem.Details{Node: "d2"})
-	byKey := map[string]api.Problem{"host/mx1": down("mx1"), "certificate/a.pem": certificate, "storage": storage, "host/d2": standby}
+	byKey := map[string]problem.Problem{"host/mx1": down("mx1"), "certificate/a.pem": certificate, "storage": storage, "host/d2": standby}
 	for key, p := range byKey {
 		for _, pause := range []int{0, 8, 600} {
 			s := newSite(t)
@@ -134,7 +134,7 @@ func TestServerThatFailsLaterIsNoPartOfAnOutageOfThePath(t *testing.T) {
 }
 
 func TestSecondServerThatFailsItsClientsPages(t *testing.T) {
-	fails := func(server string) api.Problem {
+	fails := func(server string) problem.Problem {
 		return problem.ServerFails.New(problem.Details{Service: "web", Server: server})
 	}
 	s := newSite(t)
@@ -147,7 +147,7 @@ func TestSecondServerThatFailsItsClientsPages(t *testing.T) {
 func TestOutageNamesItsCause(t *testing.T) {
 	onActive := dropped
 	onActive.Severity = problem.Critical
-	for _, cause := range []api.Problem{dropped, onActive} {
+	for _, cause := range []problem.Problem{dropped, onActive} {
 		s := newSite(t)
 		s.run(60, with(allDown, cause)...)
 		s.expectText("no clients; d2 drops packets; web1 is down: refused; web2 is down: refused; and 1 more. Fix: remove the rule", webFails)
@@ -233,7 +233,7 @@ func TestFailureDuringAFailoverIsNotLost(t *testing.T) {
 }
 
 func TestFlappingIsAtMostTwoIncidents(t *testing.T) {
-	for key, problems := range map[string][]api.Problem{"host/web3": {down("web3")}, "outage/service/web": allDown} {
+	for key, problems := range map[string][]problem.Problem{"host/web3": {down("web3")}, "outage/service/web": allDown} {
 		for _, pause := range []int{4, 10, 20, 60, 200} {
 			s := newSite(t)
 			for range 8 {
@@ -262,7 +262,7 @@ func TestBlipDoesNotDelayTheNextEnd(t *testing.T) {
 func TestMassFailureIsOneIncident(t *testing.T) {
 	for _, perEvaluation := range []int{1000, 200, 25} {
 		s := newSite(t)
-		var list []api.Problem
+		var list []problem.Problem
 		for i := range 1000 {
 			name := fmt.Sprint("app", i)
 			list, s.services["web"] = append(list, down(name)), append(s.services["web"], name)
@@ -274,7 +274,7 @@ func TestMassFailureIsOneIncident(t *testing.T) {
 		s.run(20)
 		s.expect("d1 open service/web", "d1 resolved service/web")
 	}
-	var outages, warnings []api.Problem
+	var outages, warnings []problem.Problem
 	for i := range 50 {
 		outages = append(outages, serviceDown(fmt.Sprint("s", i)))
 		warnings = append(warnings, problem.CertificateExpires.New(problem.Details{Subject: fmt.Sprint(i)}))
@@ -348,7 +348,7 @@ func TestLongKeyFitsPagerDuty(t *testing.T) {
 }
 
 func TestTimeUntilAMessage(t *testing.T) {
-	vacancy := func(seconds int, problems ...api.Problem) func(*site) {
+	vacancy := func(seconds int, problems ...problem.Problem) func(*site) {
 		return func(s *site) {
 			s.active = ""
 			s.run(seconds, problems...)
@@ -360,7 +360,7 @@ func TestTimeUntilAMessage(t *testing.T) {
 	justPaged := func(s *site) { s.run(4, certificate) }
 	for name, c := range map[string]struct {
 		before   func(s *site)
-		problems []api.Problem
+		problems []problem.Problem
 		want     int
 	}{
 		"a problem is found twice":        {func(*site) {}, with(nil, certificate), 2},
@@ -395,7 +395,7 @@ func TestTimeUntilAMessage(t *testing.T) {
 
 func TestOutagesThatKeepBeginningPageEvery16Seconds(t *testing.T) {
 	s := newSite(t)
-	var outages []api.Problem
+	var outages []problem.Problem
 	for i := range 17 {
 		outages = append(outages, serviceDown(fmt.Sprint("s", i)))
 		s.run(2, outages...)
@@ -517,7 +517,7 @@ func TestEarliestOnsetOfPlannedWorkPrevails(t *testing.T) {
 
 func TestOutageIsRestoredFromItsWatch(t *testing.T) {
 	s := newSite(t)
-	for _, p := range []api.Problem{vipDown(webVIP), clientsFail("web", false), certificate} {
+	for _, p := range []problem.Problem{vipDown(webVIP), clientsFail("web", false), certificate} {
 		e := s.entryOf(p, 0)
 		w := s.inventory(p).watchOf(&e.finding, nil)
 		if got := findingOf(&w, new(incident)).loss; got != e.loss {

@@ -22,7 +22,7 @@ const (
 
 // Overdue returns what to report about a planned problem if it lasts for [MaxWithoutRedundancy]; false if it may last forever, or has
 // another limit.
-func (w *Work) Overdue(p *api.Problem) (api.Problem, bool) {
+func (w *Work) Overdue(p *problem.Problem) (problem.Problem, bool) {
 	out := *p
 	switch {
 	case p.Is(problem.NoRedundancy):
@@ -38,7 +38,7 @@ func (w *Work) Overdue(p *api.Problem) (api.Problem, bool) {
 }
 
 // undoDrains returns the commands that return the drained real servers of a service or a pool.
-func (w *Work) undoDrains(p *api.Problem) []string {
+func (w *Work) undoDrains(p *problem.Problem) []string {
 	commands := make(map[string]bool)
 	for _, s := range w.Servers {
 		if command := s.Undo[p.Service]; command != "" {
@@ -68,7 +68,7 @@ func (w *Work) hasStandby(g *api.Group) bool {
 }
 
 // Restarts returns a problem for each node whose daemon keeps restarting.
-func (s *Stops) Restarts(now time.Time) (out []api.Problem) {
+func (s *Stops) Restarts(now time.Time) (out []problem.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, h := range s.nodes {

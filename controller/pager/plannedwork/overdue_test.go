@@ -7,6 +7,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -18,13 +19,13 @@ func TestOverdueNamesTheCommand(t *testing.T) {
 			{Name: "d2", Role: "director", State: "alive", Ineligible: maintenance},
 			{Name: "d3", Role: "director", State: "left"},
 			{Name: "proxy1", State: "alive",
-				Distributor: &api.Distributing{Out: map[string]string{"shop/app1": "off", "blog/app2": "off", "shop/app3": "down"}}},
-			{Name: "proxy2", State: "failed", Distributor: &api.Distributing{Out: map[string]string{"shop/app4": "off"}}},
+				Distributor: &gossip.Distributing{Out: map[string]string{"shop/app1": "off", "blog/app2": "off", "shop/app3": "down"}}},
+			{Name: "proxy2", State: "failed", Distributor: &gossip.Distributing{Out: map[string]string{"shop/app4": "off"}}},
 		}}}
-	w.Servers.Add(&api.Service{Name: "web", Servers: []api.Server{{Name: "web1", State: api.Drained, Health: "down", Drain: new(api.Drain),
+	w.Servers.Add(&api.Service{Name: "web", Servers: []api.Server{{Name: "web1", State: admin.Drained, Health: "down", Drain: new(api.Drain),
 		Reasons: []api.Reason{{Source: "specification", Change: "drover server undrain web web1"}}}}})
 	standby := problem.StandbyUnavailable.New(problem.Details{Node: "d2"})
-	for fix, p := range map[string]api.Problem{
+	for fix, p := range map[string]problem.Problem{
 		"drover server undrain web web1":   problem.NoRedundancy.New(problem.Details{Service: "web"}),
 		"drover server undrain app1":       problem.NoRedundancy.New(problem.Details{Pool: "shop"}),
 		"run drover maintenance off on d2": standby,

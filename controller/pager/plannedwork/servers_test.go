@@ -5,21 +5,22 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestServersThatDoNotServe(t *testing.T) {
 	out := func(reasons ...api.Reason) api.Server {
 		return api.Server{State: api.Out, Listed: true, Reasons: reasons}
 	}
-	byAgent := api.Server{State: api.Drained, Drain: new(api.Drain), Reasons: []api.Reason{{Source: "agent", Change: "start it"}}}
+	byAgent := api.Server{State: admin.Drained, Drain: new(api.Drain), Reasons: []api.Reason{{Source: "agent", Change: "start it"}}}
 	for name, c := range map[string]struct {
 		entries []api.Server // one in each service
 		want    *Server
 	}{
-		"serving":             {[]api.Server{{State: api.In}}, nil},
+		"serving":             {[]api.Server{{State: admin.In}}, nil},
 		"idle":                {[]api.Server{out(api.Reason{Code: api.ReasonIdle})}, nil},
 		"failed":              {[]api.Server{out()}, &Server{}},
-		"with weight 0":       {[]api.Server{{State: api.Drained, Listed: true}}, &Server{Drained: true}},
+		"with weight 0":       {[]api.Server{{State: admin.Drained, Listed: true}}, &Server{Drained: true}},
 		"a former member":     {[]api.Server{{State: api.Out, Reasons: []api.Reason{{Code: api.ReasonLeft}}}}, &Server{Member: true}},
 		"a member and listed": {[]api.Server{{State: api.Out}, out()}, &Server{Member: true}},
 		"failed and drained":  {[]api.Server{out(), byAgent}, &Server{ByAgent: true, Member: true, Undo: map[string]string{"": "start it"}}},

@@ -19,7 +19,7 @@ type Work struct {
 }
 
 // Explains reports whether planned work causes a problem. It never explains an outage.
-func (w *Work) Explains(p *api.Problem) bool {
+func (w *Work) Explains(p *problem.Problem) bool {
 	switch {
 	case p.Severity != problem.Degraded:
 		return false
@@ -47,7 +47,7 @@ func (w *Work) excuses(s *Server) bool {
 }
 
 // explainsShortage reports whether all real servers that a service or pool lacks are out on purpose.
-func (w *Work) explainsShortage(p *api.Problem) bool {
+func (w *Work) explainsShortage(p *problem.Problem) bool {
 	some := p.Subject == problem.ByDrain
 	for _, s := range w.Servers {
 		if !slices.Contains(s.Services, p.Service) {
@@ -62,7 +62,7 @@ func (w *Work) explainsShortage(p *api.Problem) bool {
 }
 
 // explainsElection reports whether a voter is stopped on purpose, and no other one is missing.
-func (w *Work) explainsElection(p *api.Problem) (some bool) {
+func (w *Work) explainsElection(p *problem.Problem) (some bool) {
 	for i := range w.Cluster.Members {
 		switch m := &w.Cluster.Members[i]; {
 		case !m.Voter:

@@ -8,6 +8,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -121,7 +122,7 @@ func TestDrainOfALostAgentEnds(t *testing.T) {
 		agent := cluster.Member{Name: "web1", Role: cluster.RealServer, Address: host, State: c.state, Since: began}
 		w.Stops.Observe([]Node{{Member: agent}}, w.Now)
 		w.Servers.Add(&api.Service{Name: "web", Servers: []api.Server{
-			{Name: "web1", State: api.Drained, Drain: new(api.Drain), Reasons: []api.Reason{{Source: c.source}}},
+			{Name: "web1", State: admin.Drained, Drain: new(api.Drain), Reasons: []api.Reason{{Source: c.source}}},
 		}})
 		if got := w.Explains(new(problem.NoRedundancy.New(problem.Details{Service: "web", Subject: problem.ByDrain}))); got != c.want {
 			t.Errorf("%+v: got %t", c, got)

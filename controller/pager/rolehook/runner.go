@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -32,17 +32,6 @@ type Options struct {
 	Environment []string
 	// Report is called when a hook fails, and when it succeeds again.
 	Report func(level slog.Level, group, text string)
-}
-
-// Status is the state of a hook for one group.
-type Status struct {
-	Name     string    `json:"name"`
-	Group    string    `json:"group"`
-	Role     string    `json:"role,omitempty"` // of the last run: active, standby, fault or stop
-	Running  bool      `json:"running"`
-	Finished time.Time `json:"finished,omitzero"`
-	Error    string    `json:"error,omitempty"` // of the last run that has ended
-	Failures uint64    `json:"failures"`
 }
 
 // Runner runs role hooks. Its methods may be called from any goroutine.
@@ -124,16 +113,16 @@ func (r *Runner) startWorkers(ctx context.Context, all *sync.WaitGroup) {
 }
 
 // Status returns the state of the hooks, sorted by name and group.
-func (r *Runner) Status() []Status {
+func (r *Runner) Status() []admin.Hook {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var out []Status
+	var out []admin.Hook
 	for _, w := range r.workers {
 		if !w.retired() {
 			out = append(out, w.snapshot())
 		}
 	}
-	slices.SortFunc(out, func(a, b Status) int {
+	slices.SortFunc(out, func(a, b admin.Hook) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Group, b.Group))
 	})
 	return out

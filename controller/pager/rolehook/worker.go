@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/host/program"
 )
@@ -60,18 +61,18 @@ type worker struct {
 	repairPause time.Duration // before it does again; likewise
 
 	mu     sync.Mutex // guards status
-	status Status
+	status admin.Hook
 }
 
 func newWorker(ctx context.Context, o *Options, h *notifyconf.Hook, group string) *worker {
-	w := &worker{o: o, hook: h, group: group, done: make(chan struct{}), status: Status{Name: h.Name, Group: group}}
+	w := &worker{o: o, hook: h, group: group, done: make(chan struct{}), status: admin.Hook{Name: h.Name, Group: group}}
 	w.life, w.retire = context.WithCancelCause(ctx)
 	return w
 }
 
 func (w *worker) retired() bool { return errors.Is(context.Cause(w.life), errRetired) }
 
-func (w *worker) snapshot() Status {
+func (w *worker) snapshot() admin.Hook {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.status

@@ -20,7 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
-const eventsCall = gossip.Call[gossip.EventsRequest, []api.Event](gossip.KindEvents)
+const eventsCall = gossip.Call[gossip.EventsRequest, []admin.Event](gossip.KindEvents)
 
 func (s *Server) clusterEventsRoute() routes.Route {
 	serve := func(ctx context.Context, r *http.Request) (*api.ClusterEvents, error) {
@@ -74,7 +74,7 @@ func (s *Server) clusterEvents(ctx context.Context, after map[string]uint64) *ap
 	return out
 }
 
-func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (list []api.Event, err error) {
+func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (list []admin.Event, err error) {
 	if director == s.director.Settings.Name {
 		return s.serveEvents(ctx, gossip.EventsRequest{After: after})
 	}
@@ -89,7 +89,7 @@ func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (l
 }
 
 // serveEvents returns the events of this director, without waiting for one.
-func (s *Server) serveEvents(ctx context.Context, q gossip.EventsRequest) ([]api.Event, error) {
+func (s *Server) serveEvents(ctx context.Context, q gossip.EventsRequest) ([]admin.Event, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	cancel()
 	return s.events.After(ctx, q.After), nil

@@ -14,10 +14,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/conformancetest"
 	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/internal/admin"
@@ -112,7 +112,7 @@ func TestEachDrainHasOneEvent(t *testing.T) {
 	for i, s := range []*apiserver.Server{first, second, second, first, first, second} {
 		var handover sync.WaitGroup
 		if i >= 2 {
-			handover.Go(func() { _ = s.Handover(t.Context(), api.Handover{}) }) // it only has to disturb the drain
+			handover.Go(func() { _ = s.Handover(t.Context(), gossip.Handover{}) }) // it only has to disturb the drain
 		}
 		q := admin.Drain{End: i%2 == 1, ServerDrain: admin.ServerDrain{Server: "both"}}
 		q.What = fmt.Sprintf("ticket-%d", i)
@@ -123,7 +123,7 @@ func TestEachDrainHasOneEvent(t *testing.T) {
 			return err == nil
 		})
 		handover.Wait()
-		events := slices.DeleteFunc(s.Events(), func(e api.Event) bool { return !strings.Contains(e.Text, q.What) })
+		events := slices.DeleteFunc(s.Events(), func(e admin.Event) bool { return !strings.Contains(e.Text, q.What) })
 		if !out.Unchanged && len(events) != 1 { // unchanged: an attempt with an unknown outcome has made it
 			t.Errorf("%s has the events %+v, want one", q.What, events)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -25,7 +26,7 @@ func (s *Server) testSinks(ctx context.Context, x api.SinkTest) ([]api.SinkTeste
 	return s.Notifications.Test(ctx, x)
 }
 
-func (s *Server) serveApply(ctx context.Context, r *http.Request) (*api.Changed, error) {
+func (s *Server) serveApply(ctx context.Context, r *http.Request) (*admin.Changed, error) {
 	ch, err := decodeChange(r)
 	if err != nil {
 		return nil, err
@@ -37,7 +38,7 @@ func (s *Server) serveApply(ctx context.Context, r *http.Request) (*api.Changed,
 	return hideSecrets(ctx, out), err
 }
 
-func (s *Server) serveRollback(ctx context.Context, r *http.Request) (*api.Changed, error) {
+func (s *Server) serveRollback(ctx context.Context, r *http.Request) (*admin.Changed, error) {
 	ch, err := decodeChange(r)
 	if err != nil {
 		return nil, err
@@ -58,7 +59,7 @@ func (s *Server) serveRollback(ctx context.Context, r *http.Request) (*api.Chang
 	return hideSecrets(ctx, out), err
 }
 
-func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluster, error) {
+func (s *Server) serveHandover(ctx context.Context, h gossip.Handover) (*api.Cluster, error) {
 	if u := routes.Restricted(ctx); u != nil && (h.To == "" || h.Group != "" || h.Force) {
 		return nil, routes.Forbid(u, "step down, or use --group or --force; it may run drover promote NODE")
 	}

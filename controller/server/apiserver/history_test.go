@@ -32,7 +32,7 @@ func newDeployment(t *testing.T) *deployment {
 	return &deployment{t, d, ask}
 }
 
-func (x *deployment) must(method, target string, in any) (out api.Changed) {
+func (x *deployment) must(method, target string, in any) (out admin.Changed) {
 	x.t.Helper()
 	if status := x.ask(method, target, in, &out); status != http.StatusOK {
 		x.t.Fatalf("%s %s: status %d", method, target, status)
@@ -42,7 +42,7 @@ func (x *deployment) must(method, target string, in any) (out api.Changed) {
 
 func (x *deployment) apply(content string) string {
 	x.t.Helper()
-	return x.must("PUT", "/v1/spec", api.Change{Content: content, KeepDrains: true, Who: "ada"}).Version
+	return x.must("PUT", "/v1/spec", admin.Change{Content: content, KeepDrains: true, Who: "ada"}).Version
 }
 
 // do runs steps such as "drain web1".
@@ -81,18 +81,18 @@ func TestDeploymentsKeepTheHistory(t *testing.T) {
 		x.do("drain web1", "undrain web1")
 	}
 	for name, c := range map[string]struct {
-		change api.Change
+		change admin.Change
 		status int
 	}{
-		"the applied version":            {api.Change{Content: siteOnPort(82), IfVersion: bad, KeepDrains: true}, 200},
-		"a drain that is no longer kept": {api.Change{Content: siteOnPort(82), IfVersion: reviewed, KeepDrains: true}, 200},
-		"an earlier applied version":     {api.Change{Content: siteOnPort(82), IfVersion: good, KeepDrains: true}, 409},
-		"a future version":               {api.Change{Content: siteOnPort(82), IfVersion: bad + "00", KeepDrains: true}, 409},
-		"a change that ends drains":      {api.Change{Content: siteOnPort(82), IfVersion: bad}, 409},
-		"a text with a command's drain":  {api.Change{Content: saved, IfVersion: reviewed, KeepDrains: true}, 409},
+		"the applied version":            {admin.Change{Content: siteOnPort(82), IfVersion: bad, KeepDrains: true}, 200},
+		"a drain that is no longer kept": {admin.Change{Content: siteOnPort(82), IfVersion: reviewed, KeepDrains: true}, 200},
+		"an earlier applied version":     {admin.Change{Content: siteOnPort(82), IfVersion: good, KeepDrains: true}, 409},
+		"a future version":               {admin.Change{Content: siteOnPort(82), IfVersion: bad + "00", KeepDrains: true}, 409},
+		"a change that ends drains":      {admin.Change{Content: siteOnPort(82), IfVersion: bad}, 409},
+		"a text with a command's drain":  {admin.Change{Content: saved, IfVersion: reviewed, KeepDrains: true}, 409},
 	} {
 		c.change.DryRun = true
-		if status := x.ask("PUT", "/v1/spec", c.change, new(api.Changed)); status != c.status {
+		if status := x.ask("PUT", "/v1/spec", c.change, new(admin.Changed)); status != c.status {
 			t.Errorf("if_version of %s: status %d, want %d", name, status, c.status)
 		}
 	}
@@ -101,7 +101,7 @@ func TestDeploymentsKeepTheHistory(t *testing.T) {
 		t.Errorf("the rollback has undone %+v and restored %s, want %s and %s", u, out.Restored, bad, good)
 	}
 	x.expect("80")
-	x.must("POST", "/v1/history/"+bad+"/rollback", api.Change{})
+	x.must("POST", "/v1/history/"+bad+"/rollback", admin.Change{})
 	x.expect("81")
 	var list []api.Entry
 	x.ask("GET", "/v1/history", nil, &list)
@@ -152,7 +152,7 @@ func TestRollbackAndDrains(t *testing.T) {
 func TestHistoryStatesWhatChanged(t *testing.T) {
 	t.Parallel()
 	x := newDeployment(t)
-	x.must("PUT", "/v1/spec", api.Change{Content: siteOnPort(80), Who: "a\nb", What: "Move the port\r\n\r\nSee the ticket.\x1b"})
+	x.must("PUT", "/v1/spec", admin.Change{Content: siteOnPort(80), Who: "a\nb", What: "Move the port\r\n\r\nSee the ticket.\x1b"})
 	x.must("POST", "/v1/servers/drain", map[string]string{"server": "web1", "what": "fix a typo"})
 	var list []api.Entry
 	x.ask("GET", "/v1/history", nil, &list)

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
@@ -18,16 +19,16 @@ func TestInvalidLineInUsersFile(t *testing.T) {
 	users := filepath.Join(filepath.Dir(s.ca), "users")
 	filetest.Write(t, users, "operator Carol Smith\n"+filetest.Read(t, users))
 	polltest.Until(t, "the verdict has the line", func() bool {
-		var v api.Verdict
+		var v admin.Verdict
 		status, body := s.send(s.url, "viewer", "GET /v1/verdict", "")
 		if err := json.Unmarshal([]byte(body), &v); err != nil || status != 200 {
 			t.Fatalf("%d %s", status, body)
 		}
-		return slices.ContainsFunc(v.Problems, func(p api.Problem) bool {
-			return p.Code == "access" && p.Severity == api.Degraded && strings.Contains(p.Text, users+":1: ")
+		return slices.ContainsFunc(v.Problems, func(p problem.Problem) bool {
+			return p.Code == "access" && p.Severity == admin.Degraded && strings.Contains(p.Text, users+":1: ")
 		})
 	})
 	polltest.Until(t, "an event has the line", func() bool {
-		return slices.ContainsFunc(s.server.Events(), func(e api.Event) bool { return strings.Contains(e.Text, users+":1: ") })
+		return slices.ContainsFunc(s.server.Events(), func(e admin.Event) bool { return strings.Contains(e.Text, users+":1: ") })
 	})
 }

@@ -78,7 +78,7 @@ func keysChanged(op string, list []cluster.KeyState, err error) string {
 }
 
 // changeTickets changes the session ticket keys on the active director.
-func (s *Server) changeTickets(ctx context.Context, ch api.TicketChange) ([]api.TicketPool, error) {
+func (s *Server) changeTickets(ctx context.Context, ch admin.TicketChange) ([]admin.TicketPool, error) {
 	ch.Who = apisocket.Caller(ctx, ch.Who)
 	who, _, err := s.director.Specification.Leader(ctx, true)
 	switch {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes/routestest"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
@@ -28,7 +28,7 @@ func TestOpenAPI(t *testing.T) {
 	content := fmt.Sprintf(`{"content": %q`, strings.Replace(services, "10.0.0.12", "10.0.0.13", 1))
 	c.Send("POST /v1/plan", content+"}", 200)
 	c.Send("PUT /v1/spec", content+`, "dry_run": true}`, 200)
-	var changed api.Changed
+	var changed admin.Changed
 	if err := json.Unmarshal([]byte(c.Send("PUT /v1/spec", content+"}", 200)), &changed); err != nil {
 		t.Fatal(err)
 	}

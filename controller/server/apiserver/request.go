@@ -18,13 +18,13 @@ var errLongSpec = admin.Refuse(http.StatusRequestEntityTooLarge, "the specificat
 const maxMetadata = 64 << 10
 
 // decodeChange decodes a change. It stops reading as soon as the specification exceeds the limit.
-func decodeChange(r *http.Request) (ch api.Change, err error) {
+func decodeChange(r *http.Request) (ch admin.Change, err error) {
 	r.Body = struct {
 		io.Reader
 		io.Closer
 	}{&textLimiter{from: r.Body, left: api.MaxSpec + maxMetadata}, r.Body}
 	var body struct {
-		api.Change
+		admin.Change
 		IfVersion *string `json:"if_version"`
 	}
 	err = routes.DecodeBody(r, &body)
@@ -36,7 +36,7 @@ func decodeChange(r *http.Request) (ch api.Change, err error) {
 	case ch.VerifySeconds != 0 && r.URL.Path != "/v1/spec":
 		err = admin.Refuse(http.StatusBadRequest, "verify_seconds only applies to PUT /v1/spec")
 	case body.IfVersion != nil && *body.IfVersion == "":
-		err = admin.Refuse(http.StatusBadRequest, "if_version is empty: write a version, %q if there is none yet, or omit it", api.NoVersion)
+		err = admin.Refuse(http.StatusBadRequest, "if_version is empty: write a version, %q if there is none yet, or omit it", admin.NoVersion)
 	case body.IfVersion != nil:
 		ch.IfVersion = *body.IfVersion
 	}

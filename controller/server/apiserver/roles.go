@@ -8,11 +8,12 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
 // Handover moves VIPs to another director.
-func (s *Server) Handover(ctx context.Context, h api.Handover) error {
+func (s *Server) Handover(ctx context.Context, h gossip.Handover) error {
 	if err := s.needsCluster("no other director can take its VIPs; to remove them from this host, stop drover-director"); err != nil {
 		return err
 	}
@@ -20,7 +21,7 @@ func (s *Server) Handover(ctx context.Context, h api.Handover) error {
 }
 
 // Reversals returns warnings if a handover would not last.
-func (s *Server) Reversals(h api.Handover) []string { return s.director.Reversals(h) }
+func (s *Server) Reversals(h gossip.Handover) []string { return s.director.Reversals(h) }
 
 func (s *Server) maintenance(ctx context.Context, x api.Maintenance) error {
 	if !x.On {

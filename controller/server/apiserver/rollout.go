@@ -33,14 +33,14 @@ func (s *Server) rolloutRoutes() routes.Table {
 }
 
 // apply makes a change that a client has requested with its content.
-func (s *Server) apply(ctx context.Context, ch api.Change) (*api.Changed, error) {
+func (s *Server) apply(ctx context.Context, ch admin.Change) (*admin.Changed, error) {
 	if !s.director.Specification.Editable() {
 		return s.Change(ctx, ch, "") // which has the reason
 	}
 	return s.Rollout.Apply(ctx, ch, routes.Restricted(ctx) != nil)
 }
 
-func (s *Server) serveRevert(ctx context.Context, q admin.Revert) (*api.Changed, error) {
+func (s *Server) serveRevert(ctx context.Context, q admin.Revert) (*admin.Changed, error) {
 	access.AuditDryRun(ctx, q.DryRun)
 	q.Who = apisocket.Caller(ctx, q.Who)
 	if u := routes.Restricted(ctx); u != nil && (q.Force || q.AllowOutage) {
@@ -51,7 +51,7 @@ func (s *Server) serveRevert(ctx context.Context, q admin.Revert) (*api.Changed,
 }
 
 // RollBack restores a version, or undoes the latest change. It does not check the role of the user.
-func (s *Server) RollBack(ctx context.Context, q admin.Revert) (*api.Changed, error) {
+func (s *Server) RollBack(ctx context.Context, q admin.Revert) (*admin.Changed, error) {
 	if !s.director.Specification.Editable() {
 		return nil, NotReplicatedError(s.Config)
 	}

@@ -7,8 +7,11 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/api/doctor/examiner"
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/access"
@@ -17,7 +20,7 @@ import (
 )
 
 // apiInfo describes the API for its OpenAPI document.
-var apiInfo = routes.Info{Kind: admin.Director, Daemon: "director", Socket: api.DefaultSocket, Encodings: map[reflect.Type]reflect.Type{
+var apiInfo = routes.Info{Kind: admin.Director, Daemon: "director", Socket: spec.DefaultSocket, Encodings: map[reflect.Type]reflect.Type{
 	reflect.TypeFor[controller.Status](): reflect.TypeFor[controller.Status](),
 	reflect.TypeFor[plan.Plan](): reflect.TypeFor[struct {
 		Summary string      `json:"summary"`
@@ -53,7 +56,7 @@ func (s *Server) table() routes.Table {
 func (s *Server) stateRoutes() routes.Table {
 	return routes.Table{{
 		Pattern: "GET /v1/routing", ID: "getRouting", Roles: routes.Viewers,
-		Handler: routes.WithoutBody(func(ctx context.Context) (*api.Routing, error) { return s.View.Routing(ctx), nil }),
+		Handler: routes.WithoutBody(func(ctx context.Context) (*gossip.Routing, error) { return s.View.Routing(ctx), nil }),
 		Doc:     "Get how this director advertises anycast VIPs\nThe response is null if there are none.",
 	}, {
 		Pattern: "GET /v1/notify", ID: "getSinks", Roles: routes.Viewers,
@@ -81,7 +84,7 @@ func (s *Server) specificationRoutes() routes.Table {
 		Doc: "Get the specification in force, as YAML text", Action: access.ReadSpec,
 	}, {
 		Pattern: "PUT /v1/spec", ID: "applySpecification", Roles: routes.Admins.With(access.Previewer), LargeBody: true,
-		Handler: routes.WithRequest[api.Change](s.serveApply),
+		Handler: routes.WithRequest[admin.Change](s.serveApply),
 		Doc: "Replace the specification on all directors\nAny director accepts the change, and forwards it to the active one. " +
 			"Set keep_drains, as drover apply does: otherwise the drains that commands have started end. " +
 			"The director first asks the distributors and agents concerned (error code rejected_by_node), and then waits for them (nodes). " +
@@ -119,7 +122,7 @@ func (s *Server) clusterRoutes() routes.Table {
 		Query: map[string]string{"tables": "false omits checks, which has an entry for each real server."},
 	}, {
 		Pattern: "GET /v1/doctor", ID: "examineHost", Roles: routes.Admins,
-		Handler: routes.WithRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*api.Examination, error) {
+		Handler: routes.WithRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*doctor.Examination, error) {
 			return examiner.Request(ctx, s.director.Node, r.FormValue("node"))
 		}),
 		Doc:   "Run drover doctor on the host of a node, without repairs",
@@ -146,7 +149,7 @@ func (s *Server) clusterRoutes() routes.Table {
 		Doc: "List, add, use or remove keys of the cluster",
 	}, {
 		Pattern: "GET /v1/tickets", ID: "getTickets", Roles: routes.SocketOnly,
-		Handler: routes.WithoutBody(func(context.Context) ([]api.TicketPool, error) { return s.Tickets.List(), nil }),
+		Handler: routes.WithoutBody(func(context.Context) ([]admin.TicketPool, error) { return s.Tickets.List(), nil }),
 		Doc:     "List the pools that share keys of TLS session tickets",
 	}, {
 		Pattern: "POST /v1/tickets", ID: "changeTickets", Roles: routes.SocketOnly, Handler: routes.WithBody(s.changeTickets),

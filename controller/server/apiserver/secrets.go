@@ -5,12 +5,13 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/secrets"
 )
 
 // hideSecrets removes the secrets from the response to a change, unless its user may read the specification. out may be nil.
-func hideSecrets(ctx context.Context, out *api.Changed) *api.Changed {
+func hideSecrets(ctx context.Context, out *admin.Changed) *admin.Changed {
 	if out != nil && routes.Restricted(ctx) != nil {
 		api.HideSecrets(out)
 	}

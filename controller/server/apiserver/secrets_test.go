@@ -14,9 +14,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/secrettest"
 	"github.com/drover-lb/drover/controller/server/apiserver"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/logtest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
@@ -29,7 +29,7 @@ services: [{name: shop, address: 192.0.2.130, port: 80, real_servers: [10.0.0.31
 `
 )
 
-func changeBody(ch api.Change) string {
+func changeBody(ch admin.Change) string {
 	b, _ := json.Marshal(ch) // it has only strings and booleans
 	return string(b)
 }
@@ -55,28 +55,28 @@ func TestSecretsOfDirector(t *testing.T) {
 	source := func() string { // without servers, which the director would try to reach
 		return secrettest.Mark(sourceText, "[10.0.0.31]", "[]", "CHECK", `{type: http, headers: ["X-Key: @@"]}`)
 	}
-	var first api.Changed
+	var first admin.Changed
 	polltest.Until(t, "the director accepts changes", func() bool {
-		status, body := s.send(s.url, "admin", "PUT /v1/spec", changeBody(api.Change{Content: specification()}))
+		status, body := s.send(s.url, "admin", "PUT /v1/spec", changeBody(admin.Change{Content: specification()}))
 		if status == 400 {
 			t.Fatal(body)
 		}
 		return status == 200 && json.Unmarshal([]byte(body), &first) == nil
 	})
 	for route, content := range map[string]string{"PUT /v1/spec": specification(), "PUT /v1/sources/consul": source()} {
-		if status, body := s.send(s.url, "admin", route, changeBody(api.Change{Content: content})); status != 200 || !secrettest.Has(body) {
+		if status, body := s.send(s.url, "admin", route, changeBody(admin.Change{Content: content})); status != 200 || !secrettest.Has(body) {
 			t.Fatalf("%s must show the secrets to an admin: %d %s", route, status, body)
 		}
 	}
 	polltest.Until(t, "all checks, trackers, hooks and sinks have failed", func() bool { return everythingFails(t.Context(), d) })
 
-	preview := changeBody(api.Change{Content: specification(), DryRun: true})
+	preview := changeBody(admin.Change{Content: specification(), DryRun: true})
 	secrettest.SearchRoutes(t, apiserver.Table(d), map[string]secrettest.Request{
 		"applySpecification": {Body: preview},
 		"rollBack":           {Target: "/v1/history/" + first.Version + "/rollback", Body: `{}`},
 		"rollBackChange":     {Body: `{"dry_run": true, "version": "` + first.Version + `"}`},
 		"getSource":          {Target: "/v1/sources/consul"},
-		"applySource":        {Target: "/v1/sources/consul", Body: changeBody(api.Change{Content: source()})},
+		"applySource":        {Target: "/v1/sources/consul", Body: changeBody(admin.Change{Content: source()})},
 		"reportSource":       {Target: "/v1/sources/consul/report", Body: "{}"},
 		"getSourceHistory":   {Target: "/v1/sources/consul/history"},
 		"drainServer":        {Body: `{"server": "web1", "service": "web"}`},
@@ -85,7 +85,7 @@ func TestSecretsOfDirector(t *testing.T) {
 		"handOver":           {Body: `{"to": "d1"}`},
 	}, func(role, route, body string) (int, string) { return s.send(s.url, role, route, body) })
 
-	if status, body := s.send(s.url, "admin", "PUT /v1/spec", changeBody(api.Change{Content: specification()})); status != 200 {
+	if status, body := s.send(s.url, "admin", "PUT /v1/spec", changeBody(admin.Change{Content: specification()})); status != 200 {
 		t.Fatal(body)
 	}
 	for name, q := range map[string]struct{ user, route, body, want string }{
@@ -141,8 +141,8 @@ func everythingFails(ctx context.Context, d *apiserver.Server) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(c.Trackers, func(t api.Tracker) bool { return t.Reason == "" }) &&
-		!slices.ContainsFunc(c.Hooks, func(h api.Hook) bool { return h.Error == "" })
+	return !slices.ContainsFunc(c.Trackers, func(t admin.Tracker) bool { return t.Reason == "" }) &&
+		!slices.ContainsFunc(c.Hooks, func(h admin.Hook) bool { return h.Error == "" })
 }
 
 func TestNarrowRoles(t *testing.T) {
@@ -153,25 +153,25 @@ func TestNarrowRoles(t *testing.T) {
 	})
 	const put = "PUT /v1/sources/consul"
 	write := func(pairs ...string) string {
-		return changeBody(api.Change{Content: strings.NewReplacer(append(pairs, ", checks: [CHECK]", "")...).Replace(sourceText)})
+		return changeBody(admin.Change{Content: strings.NewReplacer(append(pairs, ", checks: [CHECK]", "")...).Replace(sourceText)})
 	}
 	with := func(keys string) string { return write("port: 80", "port: 80, "+keys) }
 	before := s.server.Document().Content
-	preview := changeBody(api.Change{Content: before + "timeouts: {tcp: 9s}", DryRun: true})
+	preview := changeBody(admin.Change{Content: before + "timeouts: {tcp: 9s}", DryRun: true})
 	for name, tc := range map[string]struct {
 		user, route, body string
 		status            int
 		want              string
 	}{
 		"preview":           {"previewer", "PUT /v1/spec", preview, 200, "9s"},
-		"previewer applies": {"previewer", "PUT /v1/spec", changeBody(api.Change{Content: siteText}), 403, "--dry-run"},
+		"previewer applies": {"previewer", "PUT /v1/spec", changeBody(admin.Change{Content: siteText}), 403, "--dry-run"},
 		"previewer's page":  {"previewer", "GET /", "", 403, "no access"},
 		"own source":        {"source", put, with("scheduler: wlc, persistence: 1m, forwarding: direct, drain: {deadline: 1m}"), 200, "shop"},
 		"other source":      {"source", "PUT /v1/sources/other", write(), 403, "other"},
 		"read other source": {"source", "GET /v1/sources/other", "", 403, "other"},
 		"other report":      {"source", "POST /v1/sources/other/report", "{}", 403, "other"},
 		"other history":     {"source", "GET /v1/sources/other/history", "", 403, "other"},
-		"force":             {"source", put, changeBody(api.Change{Content: "{vips: [], services: []}", Force: true}), 403, "--force"},
+		"force":             {"source", put, changeBody(admin.Change{Content: "{vips: [], services: []}", Force: true}), 403, "--force"},
 		"masquerading":      {"source", put, with("forwarding: masquerade"), 403, "forwarding"},
 		"of one server":     {"source", put, write("10.0.0.31", "{address: 10.0.0.31, forwarding: tunnel}"), 403, "forwarding"},
 		"another VIP":       {"source", put, write("10.0.0.31", "192.0.2.10"), 403, "real server 192.0.2.10"},
@@ -180,7 +180,7 @@ func TestNarrowRoles(t *testing.T) {
 		"merged key":        {"source", put, with("persistence: {<<: {engine: sip}}"), 403, "services.persistence.engine"},
 		"script":            {"source", put, with("checks: {type: script, command: /bin/true}"), 403, "services.checks.command"},
 		"hidden secret":     {"source", put, with("checks: {type: tcp, send: (hidden)}"), 400, "write the value itself"},
-		"invalid":           {"source", put, changeBody(api.Change{Content: "vips: ["}), 400, "source consul:1"},
+		"invalid":           {"source", put, changeBody(admin.Change{Content: "vips: ["}), 400, "source consul:1"},
 		"admin keeps keys":  {"admin", put, with("forwarding: masquerade, scheduler: mh"), 200, "masquerade"},
 	} {
 		if status, body := s.send(s.url, tc.user, tc.route, tc.body); status != tc.status || !strings.Contains(body, tc.want) {

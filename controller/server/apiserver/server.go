@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/doctor/examiner"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -94,7 +93,7 @@ func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
 func (s *Server) UserHandler() http.Handler { return s.table().ForUsers() }
 
 // Events returns the stored events, oldest first.
-func (s *Server) Events() []api.Event { return s.events.All() }
+func (s *Server) Events() []admin.Event { return s.events.All() }
 
 // AddEvent stores and logs an event.
 func (s *Server) AddEvent(level slog.Level, kind, text string) { s.events.Add(level, kind, "%s", text) }

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func request(h http.Handler, method, target, content string) (status int, answer string) {
@@ -24,7 +25,7 @@ func request(h http.Handler, method, target, content string) (status int, answer
 }
 
 // eventTexts returns the number, kind and text of each event.
-func eventTexts(list []api.Event) string {
+func eventTexts(list []admin.Event) string {
 	var out []string
 	for _, e := range list {
 		out = append(out, fmt.Sprintf("%d %s %s", e.Seq, e.Kind, e.Text))
@@ -53,9 +54,9 @@ func (e *endless) Read(p []byte) (int, error) {
 //test:heavy
 func TestSpecificationTooLong(t *testing.T) {
 	const tooLong = "413 the specification exceeds the limit of 8 MiB (8388608 bytes)"
-	ask := func(content io.Reader) (api.Change, string) {
+	ask := func(content io.Reader) (admin.Change, string) {
 		ch, err := decodeChange(httptest.NewRequest("PUT", "/v1/spec", content))
-		var e *api.Error
+		var e *admin.Error
 		if errors.As(err, &e) {
 			return ch, fmt.Sprintf("%d %s", e.Status, e.Text)
 		}
@@ -71,7 +72,7 @@ func TestSpecificationTooLong(t *testing.T) {
 	for size, want := range map[int]string{api.MaxSpec: "<nil>", api.MaxSpec + 1: tooLong} {
 		content := strings.Repeat(some, size/len(some)) + strings.Repeat("#", size%len(some))
 		var b bytes.Buffer
-		if err := json.NewEncoder(&b).Encode(api.Change{Content: content, Who: "me"}); err != nil {
+		if err := json.NewEncoder(&b).Encode(admin.Change{Content: content, Who: "me"}); err != nil {
 			t.Fatal(err)
 		}
 		if ch, got := ask(&b); got != want || got == "<nil>" && (ch.Content != content || ch.Who != "me") {
@@ -112,14 +113,14 @@ services: []
 		{"POST", "/v1/history/1.1/rollback", "{}", 422, file},
 	} {
 		status, got := request(h, tc.method, tc.target, tc.content)
-		var e api.Error
+		var e admin.Error
 		if err := json.Unmarshal([]byte(got), &e); err != nil || status != tc.status || !strings.HasPrefix(e.Text, tc.want) {
 			t.Errorf("%s %s %s: %d %s, want %d %s", tc.method, tc.target, tc.content, status, got, tc.status, tc.want)
 		}
 	}
 	for target, want := range map[string]string{"/v1/events": "1 a one", "/v1/events?after=1": "", "/v1/events?after=0&wait=20s": "1 a one"} {
 		status, got := request(h, "GET", target, "")
-		var list []api.Event
+		var list []admin.Event
 		if err := json.Unmarshal([]byte(got), &list); err != nil || status != 200 || eventTexts(list) != want || list == nil {
 			t.Errorf("%s: %d %s", target, status, got)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/server/apiserver"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
@@ -41,7 +42,7 @@ func TestServiceQuery(t *testing.T) {
 	s := serveSite(t, dir, d, http.NotFoundHandler(), slog.New(slog.DiscardHandler))
 	polltest.Until(t, "the services are in the kernel", func() bool {
 		list, err := d.View.Services(t.Context())
-		return err == nil && len(list.Services) > 0 && list.Services[0].State == api.In
+		return err == nil && len(list.Services) > 0 && list.Services[0].State == admin.In
 	})
 	for _, c := range []struct{ name, user, query, want string }{
 		{"everything", "viewer", "", "22 services, 25 servers"},

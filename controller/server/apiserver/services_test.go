@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -95,7 +96,7 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 	if back, err := spec.ParseSpec("", []byte(doc.Content)); err != nil || !back.Spec.Equal(&f.Spec) {
 		t.Errorf("the saved specification differs from the one in force: %v\n%s", err, doc.Content)
 	}
-	var refused api.Error
+	var refused admin.Error
 
 	var diff api.Diff
 	if status, got := ask("GET", "/v1/diff", "", &diff); status != 200 || !diff.Equal || diff.Plan != "" || diff.Summary != "nothing to do" {

@@ -27,7 +27,7 @@ func (s *Server) sourceRoutes() routes.Table {
 		Doc:    "Get the VIPs and services of a source as YAML text, with the addresses that it may use\nThe role source gets no secrets.",
 		Action: access.ReadSpec,
 	}, {
-		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: writers, Handler: routes.WithRequest[api.Change](s.changeSource),
+		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: writers, Handler: routes.WithRequest[admin.Change](s.changeSource),
 		LargeBody: true,
 		Doc: "Replace the VIPs and services of a source on all directors\nIf new VIPs are in use, nothing is changed, and the error has " +
 			"the code address_in_use and lists them in addresses. The role source may use neither force nor keys that affect the host.",
@@ -69,7 +69,7 @@ func (s *Server) sourceLog(ctx context.Context, r *http.Request) (replica.Log, e
 	return s.director.Specification.SourceLog(ctx, r.PathValue("name"))
 }
 
-func (s *Server) changeSource(ctx context.Context, r *http.Request) (*api.Changed, error) {
+func (s *Server) changeSource(ctx context.Context, r *http.Request) (*admin.Changed, error) {
 	if err := checkSourceScope(ctx, r.PathValue("name")); err != nil {
 		return nil, err
 	}

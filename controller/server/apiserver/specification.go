@@ -41,7 +41,7 @@ func (s *Server) knownDocument(ctx context.Context) (*api.Document, error) {
 }
 
 // Change changes the replicated specification. If version is set, it restores that version from the history.
-func (s *Server) Change(ctx context.Context, ch api.Change, version string) (*api.Changed, error) {
+func (s *Server) Change(ctx context.Context, ch admin.Change, version string) (*admin.Changed, error) {
 	if len(ch.Content) > api.MaxSpec {
 		return nil, errLongSpec
 	}

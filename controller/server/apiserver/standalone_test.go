@@ -13,6 +13,8 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -83,10 +85,10 @@ services:
 	if !doc.Replicated || doc.Version != "" || doc.Path != d.Config {
 		t.Errorf("before any edit: %+v", doc)
 	}
-	var changed api.Changed
+	var changed admin.Changed
 	edit := func(old, new string) {
 		t.Helper()
-		if ask("PUT", "/v1/spec", api.Change{Content: strings.Replace(inForce("").Content, old, new, 1), Who: "me", What: "an edit"}, &changed) != 200 {
+		if ask("PUT", "/v1/spec", admin.Change{Content: strings.Replace(inForce("").Content, old, new, 1), Who: "me", What: "an edit"}, &changed) != 200 {
 			t.Fatal("the edit was rejected")
 		}
 	}
@@ -116,7 +118,7 @@ services:
 	if ask("GET", "/v1/history", nil, &history); len(history) < 3 || history[len(history)-1].Who != "drover-director" {
 		t.Errorf("history: %+v", history)
 	}
-	if ask("POST", "/v1/history/"+url.PathEscape(history[len(history)-1].Version)+"/rollback", api.Change{Who: "me"}, &changed) != 200 {
+	if ask("POST", "/v1/history/"+url.PathEscape(history[len(history)-1].Version)+"/rollback", admin.Change{Who: "me"}, &changed) != 200 {
 		t.Error("the rollback was rejected")
 	}
 	inForce("- 10.0.0.12\n", "drain", "weight:")
@@ -125,8 +127,8 @@ services:
 	if ask("GET", "/v1/cluster", nil, &c); len(c.Groups) != 1 || c.Groups[0].Active != c.Node || len(c.Groups[0].VIPs) != 1 || len(c.Warnings) > 0 {
 		t.Errorf("status: %+v", c)
 	}
-	for target, in := range map[string]any{"/v1/handover": api.Handover{}, "/v1/maintenance": api.Maintenance{On: true}, "/v1/keys": api.Key{Op: "list"}} {
-		var rejected api.Error
+	for target, in := range map[string]any{"/v1/handover": gossip.Handover{}, "/v1/maintenance": api.Maintenance{On: true}, "/v1/keys": api.Key{Op: "list"}} {
+		var rejected admin.Error
 		if status := ask("POST", target, in, &rejected); status != 422 || !strings.HasPrefix(rejected.Text, "this is a standalone director: ") {
 			t.Errorf("%s: %d %s", target, status, rejected.Text)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/api/routes/routestest"
 	"github.com/drover-lb/drover/client"
 	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
@@ -68,7 +69,7 @@ routes: [{host: shop.example, pool: shop}, {pool: web}]
 
 	// A deployer sees its pool. A drain may name a pool if the server is in no other one.
 	visible, err := s.client("deployer").Pools(t.Context())
-	if err != nil || len(visible) != 1 || visible[0].Servers[0].Name != "front1" || visible[0].Servers[0].State != api.Drained {
+	if err != nil || len(visible) != 1 || visible[0].Servers[0].Name != "front1" || visible[0].Servers[0].State != admin.Drained {
 		t.Errorf("the deployer's pools: %+v, %v", visible, err)
 	}
 	for request, want := range map[string]int{"web front1": 200, "shop shop1": 403} { // the service web lacks front1

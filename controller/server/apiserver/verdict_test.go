@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 const guardedFile = `vips: [192.0.2.10]
@@ -51,18 +51,18 @@ func TestReviewOnStandaloneDirector(t *testing.T) {
 	}
 	one := drain(guardedFile, "10.0.0.11")
 	for i, tc := range []struct {
-		change        api.Change
+		change        admin.Change
 		status        int
 		kept, outages int
 	}{
-		{api.Change{Content: one}, http.StatusOK, 0, 0},
-		{api.Change{Content: drain(one, "10.0.0.12")}, http.StatusPreconditionFailed, 0, 0},
-		{api.Change{Content: "vips: []\nservices: []\n", DryRun: true}, http.StatusPreconditionFailed, 0, 0},
-		{api.Change{Content: guardedFile, KeepDrains: true}, http.StatusOK, 1, 0},
-		{api.Change{Content: drain(one, "10.0.0.12"), AllowOutage: true}, http.StatusOK, 0, 1},
-		{api.Change{Content: guardedFile}, http.StatusOK, 0, 0},
+		{admin.Change{Content: one}, http.StatusOK, 0, 0},
+		{admin.Change{Content: drain(one, "10.0.0.12")}, http.StatusPreconditionFailed, 0, 0},
+		{admin.Change{Content: "vips: []\nservices: []\n", DryRun: true}, http.StatusPreconditionFailed, 0, 0},
+		{admin.Change{Content: guardedFile, KeepDrains: true}, http.StatusOK, 1, 0},
+		{admin.Change{Content: drain(one, "10.0.0.12"), AllowOutage: true}, http.StatusOK, 0, 1},
+		{admin.Change{Content: guardedFile}, http.StatusOK, 0, 0},
 	} {
-		var out api.Changed
+		var out admin.Changed
 		if status := ask("PUT", "/v1/spec", tc.change, &out); status != tc.status || len(out.KeptDrains) != tc.kept ||
 			len(out.Outages) != tc.outages {
 			t.Errorf("change %d: status %d, %+v", i, status, out)

@@ -106,7 +106,7 @@ func (s *Sharer) AddTo(c *api.Cluster) {
 	c.Differences = s.differences()
 	add := func(node string, problems []access.Problem) {
 		for _, p := range problems {
-			c.Access = append(c.Access, api.AccessProblem{Node: node, Text: p.Text, Notice: p.Notice, Certificate: p.Certificate})
+			c.Access = append(c.Access, api.AccessProblem{Node: node, Problem: p})
 		}
 	}
 	if r := s.Monitor.Report(); r != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/web"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -45,10 +46,10 @@ type changer struct {
 type pageDirector interface {
 	routes.Balancer
 	History(ctx context.Context) ([]api.Entry, error)
-	RollBack(ctx context.Context, q admin.Revert) (*api.Changed, error)
+	RollBack(ctx context.Context, q admin.Revert) (*admin.Changed, error)
 	LocalCluster(ctx context.Context) (*api.Cluster, error)
-	Handover(ctx context.Context, h api.Handover) error
-	Reversals(api.Handover) []string
+	Handover(ctx context.Context, h gossip.Handover) error
+	Reversals(gossip.Handover) []string
 	AddEvent(level slog.Level, kind, text string)
 }
 
@@ -72,8 +73,8 @@ func (p *changer) change(ctx context.Context, who string, request json.RawMessag
 	default:
 		err = admin.Refuse(http.StatusBadRequest, "%q is not one of: drain, undrain, promote, rollback", w.Op)
 	}
-	var known *api.Error
-	if errors.As(err, &known) && known.Outcome == api.Unknown {
+	var known *admin.Error
+	if errors.As(err, &known) && known.Outcome == admin.Unknown {
 		return nil, unknownOutcome{known}
 	}
 	if errors.As(err, &known) && known.Conflict() {
@@ -89,7 +90,7 @@ func (p *changer) change(ctx context.Context, who string, request json.RawMessag
 }
 
 // unknownOutcome is the error of a change that may have been made.
-type unknownOutcome struct{ cause *api.Error }
+type unknownOutcome struct{ cause *admin.Error }
 
 func (e unknownOutcome) Error() string { return e.cause.Text }
 
@@ -107,13 +108,13 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 	}
 	if !w.DryRun {
 		p.director.AddEvent(slog.LevelInfo, notifyconf.Handover, fmt.Sprintf("%s promotes %s on the page", who, w.Node))
-		if err := p.director.Handover(ctx, api.Handover{To: w.Node, Why: who + ", on the page"}); err != nil {
+		if err := p.director.Handover(ctx, gossip.Handover{To: w.Node, Why: who + ", on the page"}); err != nil {
 			return nil, err
 		}
 		return &routes.PageResult{Effects: []string{w.Node + " is active."}}, nil
 	}
 	out := &routes.PageResult{Title: fmt.Sprintf("Make %s the active director?", w.Node), Button: "Promote " + w.Node}
-	for _, text := range p.director.Reversals(api.Handover{To: w.Node}) {
+	for _, text := range p.director.Reversals(gossip.Handover{To: w.Node}) {
 		out.Effects = append(out.Effects, "WARNING: "+text+".")
 	}
 	for _, g := range c.Groups {
@@ -165,7 +166,7 @@ func (p *changer) rollback(ctx context.Context, who string, w *changeRequest) (*
 }
 
 // describeRollback describes the dry run of a rollback to history[at]; at is -1 if it only ends a drain.
-func describeRollback(history []api.Entry, at int, done *api.Changed) *routes.PageResult {
+func describeRollback(history []api.Entry, at int, done *admin.Changed) *routes.PageResult {
 	out := &routes.PageResult{Title: "Roll back the last change?", Button: "Roll back", Version: history[0].Version,
 		Plan: routes.PlanText(done)}
 	undone := slices.DeleteFunc(slices.Clone(history[:max(at, 0)]), func(e api.Entry) bool { return e.Drain })

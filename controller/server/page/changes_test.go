@@ -12,6 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
@@ -19,17 +20,17 @@ import (
 type recordingDirector struct {
 	routes.Balancer
 	versions []api.Entry // the newest first
-	asked    []api.Change
-	handed   []api.Handover
+	asked    []admin.Change
+	handed   []gossip.Handover
 }
 
 func (d *recordingDirector) History(context.Context) ([]api.Entry, error) { return d.versions, nil }
 
 func (d *recordingDirector) Lacks(string) string { return "" }
 
-func (d *recordingDirector) Drain(ctx context.Context, q admin.Drain) (*api.Changed, error) {
+func (d *recordingDirector) Drain(ctx context.Context, q admin.Drain) (*admin.Changed, error) {
 	content := fmt.Sprintf("%s/%s, end: %t", q.Service, q.Server, q.End)
-	return d.Change(ctx, api.Change{Content: content, Who: q.Who, DryRun: q.DryRun, IfVersion: cmp.Or(q.IfVersion, d.versions[0].Version)}, "")
+	return d.Change(ctx, admin.Change{Content: content, Who: q.Who, DryRun: q.DryRun, IfVersion: cmp.Or(q.IfVersion, d.versions[0].Version)}, "")
 }
 
 func (d *recordingDirector) Services(context.Context) (*api.Services, error) {
@@ -37,8 +38,8 @@ func (d *recordingDirector) Services(context.Context) (*api.Services, error) {
 		return api.Server{Name: name, Server: name + ":80", Listed: true, State: state, Counts: api.Counts{Active: active}}
 	}
 	return &api.Services{Version: d.versions[0].Version, Services: []api.Service{
-		{Name: "web", Service: "TCP 192.0.2.10:80", Servers: []api.Server{server("10.0.0.11", api.In, 12), server("10.0.0.12", api.In, 0)}},
-		{Name: "shop", Service: "TCP 192.0.2.10:81", Servers: []api.Server{server("10.0.0.11", api.In, 0), server("10.0.0.12", api.Out, 0)}},
+		{Name: "web", Service: "TCP 192.0.2.10:80", Servers: []api.Server{server("10.0.0.11", admin.In, 12), server("10.0.0.12", admin.In, 0)}},
+		{Name: "shop", Service: "TCP 192.0.2.10:81", Servers: []api.Server{server("10.0.0.11", admin.In, 0), server("10.0.0.12", api.Out, 0)}},
 	}}, nil
 }
 
@@ -47,19 +48,19 @@ func (d *recordingDirector) LocalCluster(context.Context) (*api.Cluster, error) 
 		Members: []api.Member{{Name: "d1", Role: "director"}, {Name: "d2", Role: "director", Behind: true}, {Name: "web1", Role: "realserver"}}}, nil
 }
 
-func (d *recordingDirector) Change(_ context.Context, ch api.Change, _ string) (*api.Changed, error) {
+func (d *recordingDirector) Change(_ context.Context, ch admin.Change, _ string) (*admin.Changed, error) {
 	d.asked = append(d.asked, ch)
 	switch {
 	case ch.IfVersion != d.versions[0].Version:
 		return nil, admin.Refuse(http.StatusConflict, "version %s is in force", d.versions[0].Version)
 	case ch.DryRun:
-		return &api.Changed{Plan: json.RawMessage(`"-e -t 192.0.2.10:80 -r 10.0.0.11:80 -g -w 0\n"`)}, nil
+		return &admin.Changed{Plan: json.RawMessage(`"-e -t 192.0.2.10:80 -r 10.0.0.11:80 -g -w 0\n"`)}, nil
 	}
-	return &api.Changed{Version: "1.9", Stored: []string{"d1", "d2"}}, nil
+	return &admin.Changed{Version: "1.9", Stored: []string{"d1", "d2"}}, nil
 }
 
-func (d *recordingDirector) RollBack(ctx context.Context, q admin.Revert) (*api.Changed, error) {
-	out, err := d.Change(ctx, api.Change{Content: "to " + cmp.Or(q.Version, "latest"), Who: q.Who, DryRun: q.DryRun,
+func (d *recordingDirector) RollBack(ctx context.Context, q admin.Revert) (*admin.Changed, error) {
+	out, err := d.Change(ctx, admin.Change{Content: "to " + cmp.Or(q.Version, "latest"), Who: q.Who, DryRun: q.DryRun,
 		IfVersion: q.IfVersion}, "")
 	if out != nil && q.Version == "" {
 		out.EndedDrains = []string{"web1"}
@@ -69,12 +70,12 @@ func (d *recordingDirector) RollBack(ctx context.Context, q admin.Revert) (*api.
 	return out, err
 }
 
-func (d *recordingDirector) Handover(_ context.Context, h api.Handover) error {
+func (d *recordingDirector) Handover(_ context.Context, h gossip.Handover) error {
 	d.handed = append(d.handed, h)
 	return nil
 }
 
-func (d *recordingDirector) Reversals(api.Handover) []string { return nil }
+func (d *recordingDirector) Reversals(gossip.Handover) []string { return nil }
 
 func (d *recordingDirector) AddEvent(slog.Level, string, string) {}
 

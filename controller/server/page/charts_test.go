@@ -7,17 +7,18 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/web/trends"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 func TestChartRows(t *testing.T) {
-	drained := &api.Drain{State: api.Drained}
+	drained := &api.Drain{State: admin.Drained}
 	var rows map[string]trends.Row
 	observer := newChartRows(func(all map[string]trends.Row) { rows = all })
 	for _, s := range []api.Service{
 		{Service: "TCP 192.0.2.10:80", Counts: api.Counts{Active: 3, Inactive: 4}, Traffic: api.Traffic{Connections: 100}, Servers: []api.Server{
-			{Name: "web1", State: api.In, LastCheck: &healthcheck.LastCheck{Took: 0.002}}, {Name: "web2", State: api.Out}, {Name: "web3", State: api.Out, Drain: drained}}},
+			{Name: "web1", State: admin.In, LastCheck: &healthcheck.LastCheck{Took: 0.002}}, {Name: "web2", State: api.Out}, {Name: "web3", State: api.Out, Drain: drained}}},
 		{Service: "TCP 192.0.2.10:443", Counts: api.Counts{Active: 1}, Traffic: api.Traffic{Connections: 50}, Servers: []api.Server{
-			{Name: "web1", State: api.In, LastCheck: &healthcheck.LastCheck{Took: 0.5}}, {Name: "web2", State: api.Out}}},
+			{Name: "web1", State: admin.In, LastCheck: &healthcheck.LastCheck{Took: 0.5}}, {Name: "web2", State: api.Out}}},
 	} {
 		observer.Add(&s)
 	}

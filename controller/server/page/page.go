@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/web"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/siteview"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
 )
@@ -29,8 +30,8 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 			part("cluster", d.View.LocalCluster, "checks"),
 			part("services", d.View.Services),
 			part("verdict", d.View.Verdict),
-			part("routing", func(ctx context.Context) (*api.Routing, error) { return d.View.Routing(ctx), nil }),
-			urgent(part("events", func(context.Context) ([]api.Event, error) {
+			part("routing", func(ctx context.Context) (*gossip.Routing, error) { return d.View.Routing(ctx), nil }),
+			urgent(part("events", func(context.Context) ([]admin.Event, error) {
 				l := d.Events()
 				return l[max(0, len(l)-shownEvents):], nil
 			})),

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -27,7 +26,7 @@ func newChangedChecks(changed *difference, before counters) (w changedChecks) {
 }
 
 // evaluate returns the services whose last probes have all failed.
-func (w *changedChecks) evaluate(now counters, since time.Time) (out []admin.Problem) {
+func (w *changedChecks) evaluate(now counters, since time.Time) (out []problem.Problem) {
 	w.unobserved = nil
 	for _, endpoint := range w.endpoints {
 		s, failed, passed := now.of(endpoint), 0, false

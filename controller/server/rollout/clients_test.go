@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/health/outcome"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const withClients = `vips: [192.0.2.10]
@@ -66,7 +67,7 @@ func (c *clientCase) rollout(t *testing.T) *Rollout {
 	n, _ := gossiptest.JoinWith(t, new(clustertest.Network), "d1", cluster.Director, func(n *cluster.Node) {
 		n.HandleRequest(gossip.KindClients, report)
 	})
-	o := options(n, m, func() []admin.Problem { return nil })
+	o := options(n, m, func() []problem.Problem { return nil })
 	o.Services = func(context.Context) (*api.Services, error) {
 		c.server.Traffic.Connections++
 		c.server.Traffic.OutPackets += c.replies

@@ -163,12 +163,12 @@ func (c *comparison) observeAfter(ctx context.Context) {
 }
 
 // replaces reports whether a problem of the verdict is a threshold on failures that the comparison evaluates itself.
-func (c *comparison) replaces(p admin.Problem) bool {
+func (c *comparison) replaces(p problem.Problem) bool {
 	return p.Is(problem.ClientsFailing) && c.failures[p.Node] == ""
 }
 
 // evaluate returns the subjects whose clients are worse off, and whether others need more time. last means that the time is up.
-func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) {
+func (c *comparison) evaluate(last bool) (confirmed []problem.Problem, open bool) {
 	for subject, s := range c.series {
 		p := problem.ClientsFailing.New(problem.Details{Text: "clients of " + subject.String() + " fail", Cause: c.worse(subject, s, last)})
 		if subject.Address.IsValid() {
@@ -189,7 +189,7 @@ func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) 
 		}
 		confirmed = append(confirmed, p)
 	}
-	slices.SortFunc(confirmed, func(a, b admin.Problem) int { return strings.Compare(b.Text, a.Text) }) // routes before listeners
+	slices.SortFunc(confirmed, func(a, b problem.Problem) int { return strings.Compare(b.Text, a.Text) }) // routes before listeners
 	return confirmed, open || c.after == 0
 }
 

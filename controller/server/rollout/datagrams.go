@@ -9,7 +9,6 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -59,7 +58,7 @@ func expectsDatagram(c spec.Check) bool {
 }
 
 // evaluate returns the new paths that have had clients, but no reply.
-func (w *datagrams) evaluate(now counters) (out []admin.Problem) {
+func (w *datagrams) evaluate(now counters) (out []problem.Problem) {
 	for i := range w.paths {
 		p := &w.paths[i]
 		servers := now.of(p.service.Endpoint()).Servers
@@ -82,7 +81,7 @@ func (w *datagrams) evaluate(now counters) (out []admin.Problem) {
 }
 
 // findAbsent returns the new, unchecked servers that have had clients, although no host has their address.
-func (w *datagrams) findAbsent(ctx context.Context, absent func(context.Context, []netip.Addr) []netip.Addr) (out []admin.Problem) {
+func (w *datagrams) findAbsent(ctx context.Context, absent func(context.Context, []netip.Addr) []netip.Addr) (out []problem.Problem) {
 	used := make(map[netip.Addr]path)
 	for _, p := range w.paths {
 		if p.unchecked.IsValid() && p.first != nil && p.first.Connections+p.flows > 0 {

@@ -57,7 +57,7 @@ func (c counters) ended(l *loss.Loss) (n uint64) {
 		return 0
 	}
 	for _, d := range c.of(l.Service.Endpoint()).Servers {
-		failed := d.Failing() && d.State != api.In
+		failed := d.Failing() && d.State != admin.In
 		drained := d.Drain != nil && d.Drain.State == drain.Drained.String()
 		stale := failed || drained
 		if !stale && (l.Kind == loss.Service || d.Name == l.Server.Name) {

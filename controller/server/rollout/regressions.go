@@ -48,12 +48,12 @@ func newRegressions(before *admin.Verdict, old, next *spec.Spec, changed *differ
 }
 
 // harmful reports whether a problem affects clients, or keeps the change from taking effect.
-func harmful(p *admin.Problem) bool {
+func harmful(p *problem.Problem) bool {
 	return p.Severity == admin.Critical || p.Kind().Undoes
 }
 
 // lingers reports whether a problem describes the recent requests of a pool, and thus outlasts its repair.
-func lingers(p *admin.Problem) bool { return p.Is(problem.ClientsFailing) && p.Pool != "" }
+func lingers(p *problem.Problem) bool { return p.Is(problem.ClientsFailing) && p.Pool != "" }
 
 // routesByPool returns the text of the routes and listeners whose clients depend on each pool; nil if that is unknown.
 func routesByPool(d *spec.Distribution) map[string][]string {
@@ -85,7 +85,7 @@ func routesByPool(d *spec.Distribution) map[string][]string {
 }
 
 // isRegression reports whether the change can have caused a problem, or has exposed more clients to it.
-func (g *regressions) isRegression(p *admin.Problem) bool {
+func (g *regressions) isRegression(p *problem.Problem) bool {
 	if !harmful(p) || p.Is(problem.Rejected) && g.allowRejection {
 		return false
 	}
@@ -114,13 +114,13 @@ func (g *regressions) changesChecks(isPool func(distconf.Pool) bool) bool {
 }
 
 // current returns the regressions in a verdict, even if they are not confirmed.
-func (g *regressions) current(v *admin.Verdict) []admin.Problem {
-	return slices.DeleteFunc(slices.Clone(v.Problems), func(p admin.Problem) bool { return !g.isRegression(&p) })
+func (g *regressions) current(v *admin.Verdict) []problem.Problem {
+	return slices.DeleteFunc(slices.Clone(v.Problems), func(p problem.Problem) bool { return !g.isRegression(&p) })
 }
 
 // isNew reports whether a problem concerns a service or a VIP that the change has added. It has no clients yet, so it may take the whole
 // verification to start.
-func (g *regressions) isNew(p *admin.Problem) bool {
+func (g *regressions) isNew(p *problem.Problem) bool {
 	if p.Service != "" {
 		named := func(s spec.Service) bool { return s.Name == p.Service }
 		i := slices.IndexFunc(g.next.Services, named)
@@ -130,16 +130,16 @@ func (g *regressions) isNew(p *admin.Problem) bool {
 }
 
 // persist reports whether a verdict has one of the problems, apart from those that existed before the change.
-func (g *regressions) persist(v *admin.Verdict, problems []admin.Problem) bool {
-	return slices.ContainsFunc(v.Problems, func(p admin.Problem) bool {
+func (g *regressions) persist(v *admin.Verdict, problems []problem.Problem) bool {
+	return slices.ContainsFunc(v.Problems, func(p problem.Problem) bool {
 		s := p.Key()
 		return harmful(&p) && !lingers(&p) && !g.before[s] &&
-			slices.ContainsFunc(problems, func(o admin.Problem) bool { return o.Key() == s })
+			slices.ContainsFunc(problems, func(o problem.Problem) bool { return o.Key() == s })
 	})
 }
 
 // evaluate returns the regressions in a verdict that are confirmed, and whether there are others. last means that the time is up.
-func (g *regressions) evaluate(v *admin.Verdict, now time.Time, last bool) (confirmed []admin.Problem, open bool) {
+func (g *regressions) evaluate(v *admin.Verdict, now time.Time, last bool) (confirmed []problem.Problem, open bool) {
 	current := make(map[problem.Key]bool)
 	for i := range v.Problems {
 		p := &v.Problems[i]

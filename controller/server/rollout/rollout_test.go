@@ -80,7 +80,7 @@ func (m *memory) Submit(_ context.Context, _ string, c admin.Change, _ string) (
 }
 
 // newRollout returns the rollout of a standby director, whose specification is present.
-func newRollout(t *testing.T, net *clustertest.Network, verdict func() []admin.Problem) (r *Rollout, m *memory, stopLeader func()) {
+func newRollout(t *testing.T, net *clustertest.Network, verdict func() []problem.Problem) (r *Rollout, m *memory, stopLeader func()) {
 	m = new(memory)
 	if _, err := m.Submit(t.Context(), "", admin.Change{Content: present}, ""); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func newRollout(t *testing.T, net *clustertest.Network, verdict func() []admin.P
 	return New(options(d2, m, verdict)), m, stopLeader
 }
 
-func options(n *cluster.Node, m *memory, verdict func() []admin.Problem) Options {
+func options(n *cluster.Node, m *memory, verdict func() []problem.Problem) Options {
 	return Options{Node: n, Specification: m, Event: func(slog.Level, string) {},
 		Absent: func(_ context.Context, list []netip.Addr) []netip.Addr {
 			return slices.DeleteFunc(list, func(a netip.Addr) bool { return a.String() != "10.0.0.99" })
@@ -182,16 +182,16 @@ func TestNodes(t *testing.T) {
 }
 
 func TestVerification(t *testing.T) {
-	poolDown := func(name string) admin.Problem {
-		return admin.Problem{Code: "pool_down", Severity: admin.Critical, Pool: name}
+	poolDown := func(name string) problem.Problem {
+		return problem.Problem{Code: "pool_down", Severity: admin.Critical, Pool: name}
 	}
-	serviceDown := admin.Problem{Code: "service_down", Severity: admin.Critical, Service: "new"}
-	rejects := admin.Problem{Code: problem.Rejected.Code, Severity: admin.Degraded, Node: "l1"}
+	serviceDown := problem.Problem{Code: "service_down", Severity: admin.Critical, Service: "new"}
+	rejects := problem.Problem{Code: problem.Rejected.Code, Severity: admin.Degraded, Node: "l1"}
 	newService := strings.Replace(present, "services: [", "services: [{name: new, address: 192.0.2.10, port: 81, pool: web}, ", 1)
 	const second, forever = time.Second, time.Hour
 	for name, c := range map[string]struct {
 		next        string
-		problem     admin.Problem
+		problem     problem.Problem
 		from, until time.Duration // after the change
 		meanwhile   string        // "fail", or a specification
 		want        string
@@ -201,8 +201,8 @@ func TestVerification(t *testing.T) {
 		"it fails at the last moment": {next: otherPort, problem: poolDown("app"), from: 9 * second, until: forever, want: admin.Restored},
 		"it recovers at once":         {next: otherPort, problem: poolDown("app"), until: second, want: admin.Kept},
 		"no route uses it":            {next: otherPort, problem: poolDown("unused"), until: forever, want: admin.Kept},
-		"clients are still served":    {next: otherPort, problem: admin.Problem{Severity: admin.Degraded}, until: forever, want: admin.Kept},
-		"a check never passes": {next: otherPort, problem: admin.Problem{Code: problem.CheckUnproven.Code},
+		"clients are still served":    {next: otherPort, problem: problem.Problem{Severity: admin.Degraded}, until: forever, want: admin.Kept},
+		"a check never passes": {next: otherPort, problem: problem.Problem{Code: problem.CheckUnproven.Code},
 			until: forever, want: admin.Restored},
 		"nor one without clients": {next: strings.Replace(present, "unused,", "unused, checks: http,", 1), problem: poolDown("unused"),
 			until: forever, want: admin.Restored},
@@ -210,7 +210,7 @@ func TestVerification(t *testing.T) {
 			until: forever, want: admin.Kept},
 		"a route to a dead pool": {next: strings.Replace(present, "/old", "/new", 1), want: admin.Restored},
 		"an alarm outlasts the repair of a route": {next: strings.Replace(present, "{pool: app", "{add_prefix: /a, pool: app", 1),
-			problem: admin.Problem{Code: problem.ClientsFailing.Code, Severity: admin.Critical, Pool: "app"},
+			problem: problem.Problem{Code: problem.ClientsFailing.Code, Severity: admin.Critical, Pool: "app"},
 			from:    -forever, until: 8 * second, want: admin.Kept},
 		"a route away from it": {next: strings.Replace(present, "[{path: /old", "[{path: /old/a, pool: app}, {path: /old", 1),
 			want: admin.Kept},
@@ -233,11 +233,11 @@ func TestVerification(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var net clustertest.Network
 				var began time.Time
-				r, m, stopLeader := newRollout(t, &net, func() []admin.Problem {
+				r, m, stopLeader := newRollout(t, &net, func() []problem.Problem {
 					if age := time.Since(began); age > c.from && age < c.until {
-						return []admin.Problem{poolDown("dead"), c.problem}
+						return []problem.Problem{poolDown("dead"), c.problem}
 					}
-					return []admin.Problem{poolDown("dead")}
+					return []problem.Problem{poolDown("dead")}
 				})
 				time.Sleep(3 * time.Second) // the gossip settles
 				began = time.Now()
@@ -272,12 +272,12 @@ func TestVerification(t *testing.T) {
 
 // A pipeline that repeats a change after an unknown outcome must not get a success while clients fail.
 func TestVerificationOfUnchangedVersion(t *testing.T) {
-	down := admin.Problem{Code: "pool_down", Severity: admin.Critical, Pool: "app"}
-	for name, problems := range map[string][]admin.Problem{"healthy": nil, "critical": {down}} {
+	down := problem.Problem{Code: "pool_down", Severity: admin.Critical, Pool: "app"}
+	for name, problems := range map[string][]problem.Problem{"healthy": nil, "critical": {down}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var net clustertest.Network
-				r, _, _ := newRollout(t, &net, func() []admin.Problem { return problems })
+				r, _, _ := newRollout(t, &net, func() []problem.Problem { return problems })
 				out, err := r.Apply(t.Context(), admin.Change{Content: present, VerifySeconds: 10}, false)
 				if err != nil {
 					t.Fatal(err)
@@ -294,7 +294,7 @@ func TestVerificationOfUnchangedVersion(t *testing.T) {
 func TestMistypedPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const site = "{vips: [192.0.2.10], services: [{address: 192.0.2.10, port: 53, protocol: udp, "
-		r, m, _ := newRollout(t, new(clustertest.Network), func() []admin.Problem { return nil })
+		r, m, _ := newRollout(t, new(clustertest.Network), func() []problem.Problem { return nil })
 		if _, err := m.Submit(t.Context(), "", admin.Change{Content: site + "real_servers: [10.0.0.1]}]}"}, ""); err != nil {
 			t.Fatal(err)
 		}

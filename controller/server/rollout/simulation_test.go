@@ -152,7 +152,7 @@ func (s *noisySite) ask(_ context.Context, queries map[string]outcome.Query) []*
 }
 
 // verify returns the evidence against a change of the listener and the route that breaks a share of the requests.
-func (s *noisySite) verify(ctx context.Context, broken float64) (evidence []admin.Problem) {
+func (s *noisySite) verify(ctx context.Context, broken float64) (evidence []problem.Problem) {
 	listener, route := simulatedSubjects[0], simulatedSubjects[1]
 	c := newComparison(s.ask, &difference{distributed: true, subjects: map[outcome.Subject]bool{listener: true, route: true},
 		moved: map[outcome.Subject]bool{listener: true}})

@@ -52,7 +52,7 @@ type verification struct {
 	began       time.Time
 	losses      []loss.Loss
 	closed      []closure
-	rejections  []admin.Problem
+	rejections  []problem.Problem
 }
 
 // Verifications returns the latest verifications of this director, oldest first.
@@ -168,7 +168,7 @@ func (r *Rollout) observeBefore(ctx context.Context, v *verification, ch *admin.
 // unchanged returns the outcome for a version that was in force already, or nil if clients have no problem. The request may repeat one
 // whose outcome was unknown, so that version may be the cause.
 func unchanged(version string, now *admin.Verdict) *admin.Verification {
-	i := slices.IndexFunc(now.Problems, func(p admin.Problem) bool { return harmful(&p) && p.Severity != problem.Notice })
+	i := slices.IndexFunc(now.Problems, func(p problem.Problem) bool { return harmful(&p) && p.Severity != problem.Notice })
 	if i < 0 {
 		return nil
 	}
@@ -264,7 +264,7 @@ func (r *Rollout) conclude(v *verification) admin.Verification {
 }
 
 // watch evaluates the verdict and the clients until it confirms regressions, or the time is up.
-func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, error) {
+func (r *Rollout) watch(ctx context.Context, v *verification) ([]problem.Problem, error) {
 	end := time.Now().Add(v.duration)
 	for {
 		if err := r.checkLeader(ctx, v, false); err != nil {
@@ -333,7 +333,7 @@ func (r *Rollout) checkLeader(ctx context.Context, v *verification, probe bool) 
 }
 
 // restore undoes a change, unless another one has followed. It retries while drains or a handover interfere.
-func (r *Rollout) restore(ctx context.Context, v *verification, evidence []admin.Problem) admin.Verification {
+func (r *Rollout) restore(ctx context.Context, v *verification, evidence []problem.Problem) admin.Verification {
 	sentences := make([]string, len(evidence))
 	for i := range evidence {
 		sentences[i] = verdict.Sentence(&evidence[i])
@@ -370,7 +370,7 @@ func (r *Rollout) restore(ctx context.Context, v *verification, evidence []admin
 
 // awaitRecovery reports whether the problems of a change disappear after its restore. The next verification would otherwise take them
 // for granted.
-func (r *Rollout) awaitRecovery(ctx context.Context, v *verification, evidence []admin.Problem) bool {
+func (r *Rollout) awaitRecovery(ctx context.Context, v *verification, evidence []problem.Problem) bool {
 	ctx, cancel := context.WithTimeout(ctx, min(v.duration, recoveryTimeout))
 	defer cancel()
 	for {

@@ -14,8 +14,8 @@ import (
 )
 
 // routing returns how the live directors advertise the anycast VIPs, by name.
-func (s *Reader) routing() map[string]*api.Routing {
-	out := make(map[string]*api.Routing)
+func (s *Reader) routing() map[string]*gossip.Routing {
+	out := make(map[string]*gossip.Routing)
 	for name, d := range gossip.DirectorRecord.Alive(s.director.Node) {
 		if d.Routing != nil {
 			out[name] = d.Routing
@@ -43,7 +43,7 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 			if !slices.Contains(r.VIPs, full.VIP()) {
 				continue
 			}
-			if !slices.ContainsFunc(r.Routers, func(x api.Router) bool { return x.State == admin.Established }) {
+			if !slices.ContainsFunc(r.Routers, func(x gossip.Router) bool { return x.State == admin.Established }) {
 				why = "no router has a session with it"
 			} else {
 				advertised = true
@@ -111,7 +111,7 @@ func (r routingMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 	if o := r.director.Specification.Own().BGP; o != nil {
 		for _, p := range o.Peers { // even if the speaker does not respond
-			up := slices.ContainsFunc(now.Routers, func(x api.Router) bool { return x.Address == p.Address && x.State == admin.Established })
+			up := slices.ContainsFunc(now.Routers, func(x gossip.Router) bool { return x.Address == p.Address && x.State == admin.Established })
 			gauge(descSession, up, p.Address.String())
 		}
 	}

@@ -15,12 +15,12 @@ import (
 func TestStatesOfRoutesAreExplained(t *testing.T) {
 	var svc spec.Service
 	svc.Addr = netip.MustParseAddr("198.51.100.10")
-	routing := func(state gossip.RouteState, why string) *api.Routing {
-		return &api.Routing{VIPs: []netip.Addr{svc.Addr}, Routers: []api.Router{{State: admin.Established}},
+	routing := func(state gossip.RouteState, why string) *gossip.Routing {
+		return &gossip.Routing{VIPs: []netip.Addr{svc.Addr}, Routers: []gossip.Router{{State: admin.Established}},
 			Demoted: []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: state, Why: why}}}}
 	}
 	v := view{full: &spec.Spec{VIPs: []spec.VIP{{Announce: spec.ByBGP}}}, anycast: map[netip.Addr]int{svc.Addr: 0},
-		routing: map[string]*api.Routing{"d1": routing(gossip.RouteFirstChoice, ""), "d2": routing(gossip.RouteImpaired, "no majority"),
+		routing: map[string]*gossip.Routing{"d1": routing(gossip.RouteFirstChoice, ""), "d2": routing(gossip.RouteImpaired, "no majority"),
 			"d3": routing(gossip.RouteWithdrawn, "a tracker fails")}}
 	var got api.Service
 	v.addRouting(&got, &svc)

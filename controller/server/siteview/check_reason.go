@@ -8,6 +8,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -119,6 +120,6 @@ var expectations = map[spec.CheckKind]string{
 // hasVIP reports whether the agent of a real server reports that it has the VIP of a service.
 func (v *view) hasVIP(svc *spec.Service, r *spec.RealServer) bool {
 	a := v.agentAt(r.Addr)
-	ready := func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready }
+	ready := func(x gossip.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready }
 	return a != nil && a.state == "alive" && slices.ContainsFunc(a.agent.VIPs, ready)
 }

@@ -3,8 +3,8 @@ package siteview
 import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // addClients adds what the directors have observed about the clients of a service and of its real servers.
@@ -22,7 +22,7 @@ func addClients(s *api.Service, svc *spec.Service, e *clientwatch.Evidence) {
 			continue
 		}
 		r := api.Reason{Source: api.SourceClients, Code: api.ReasonImpaired, Text: p.Text + ": " + p.Cause, Change: p.Fix, Since: &p.Since}
-		if p.Severity == gossip.Critical && (p.Total || p.Server != "") {
+		if p.Severity == problem.Critical && (p.Total || p.Server != "") {
 			r.Code = api.ReasonUnreachable
 		}
 		if p.Server == "" {

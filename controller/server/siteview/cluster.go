@@ -160,9 +160,7 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 		}
 		c.Withheld[vip.String()] = why
 	}
-	for _, t := range s.director.Trackers() {
-		c.Trackers = append(c.Trackers, api.Tracker(t))
-	}
+	c.Trackers = s.director.Trackers()
 	if s.o.Notifications != nil {
 		c.Notify, c.Hooks = s.o.Notifications.Sinks(), s.hooks()
 	}
@@ -179,7 +177,7 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 }
 
 // Named replaces the versions of a specification by the ones that users see.
-func (s *Reader) Named(v api.Spec) api.Spec {
+func (s *Reader) Named(v gossip.Spec) gossip.Spec {
 	v.Version, v.Acked = s.director.Specification.Named(v.Version), s.director.Specification.Named(v.Acked)
 	return v
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -62,7 +63,7 @@ func (x *situation) report(t *testing.T) api.Server {
 		counters[r.DestKey.String()] = &serverCounters{Weight: entry.Weight}
 	}
 	if drain.Requested(r).On {
-		status.Drains = []directorstatus.DrainStatus{{Service: svc.Key.String(), Server: r.DestKey.String(), State: api.Drained}}
+		status.Drains = []directorstatus.DrainStatus{{Service: svc.Key.String(), Server: r.DestKey.String(), State: admin.Drained}}
 	}
 	v := &view{base: &f.Spec, full: &f.Spec, health: results, drains: drainsOf(status),
 		tables: map[string]tableCounters{"": {svc.Key.String(): {Servers: counters}}}}

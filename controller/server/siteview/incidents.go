@@ -19,7 +19,7 @@ import (
 
 // evaluateIncidents passes the problems of a survey to the pager, with those that only incidents have. It reports whether the next survey
 // may cause a message.
-func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Services, problems []api.Problem, starting bool) (pending bool) {
+func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Services, problems []problem.Problem, starting bool) (pending bool) {
 	full, node := s.planned.fullSpec(), s.director.Node
 	forgetAfter := cmp.Or(s.director.Specification.Own().Cluster, s.director.Settings).ForgetAfter
 	return s.o.Pager.Evaluate(&incident.Site{Time: work.Now, Starting: starting, Cluster: work.Cluster, Spec: full,
@@ -29,7 +29,7 @@ func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Ser
 }
 
 // overdueReboots returns a problem for each member of a pool that has not returned from a reboot.
-func (s *Reader) overdueReboots(full *spec.Spec) (out []api.Problem) {
+func (s *Reader) overdueReboots(full *spec.Spec) (out []problem.Problem) {
 	node := s.director.Node
 	for r, a := range gossip.Agents(node) {
 		if node.Absence(r.Node) < gossip.MaxReboot || !gossip.IsRebooting(node, r.Node) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -28,7 +28,7 @@ type extent struct {
 	planned bool // planned work explains them
 }
 
-var states = []string{api.Healthy, api.Degraded, api.Critical}
+var states = []string{admin.Healthy, admin.Degraded, admin.Critical}
 
 // compare returns a positive number if a is worse than b. A problem gets worse when planned work no longer explains it.
 func (a extent) compare(b extent) int {
@@ -43,9 +43,9 @@ func (a extent) compare(b extent) int {
 
 // tracked has the history of the problems with one key.
 type tracked struct {
-	found, reported []api.Problem // at the last evaluation; as of the last message
-	now, known      extent        // of these lists
-	since           time.Time     // of now
+	found, reported []problem.Problem // at the last evaluation; as of the last message
+	now, known      extent            // of these lists
+	since           time.Time         // of now
 	flaps           int
 	hasEvent        bool      // another event reports its beginning
 	unsent          time.Time // when its beginning was left to another director
@@ -55,20 +55,20 @@ type tracked struct {
 type changes struct {
 	state        string
 	stateChanged bool
-	planned      bool          // planned work explains all problems
-	begun        []api.Problem // or worse
-	quiet        []api.Problem // like begun, but no reason to page
-	ended        []api.Problem
+	planned      bool              // planned work explains all problems
+	begun        []problem.Problem // or worse
+	quiet        []problem.Problem // like begun, but no reason to page
+	ended        []problem.Problem
 }
 
 // evaluation is a verdict with its circumstances.
 type evaluation struct {
-	verdict  *api.Verdict
+	verdict  *admin.Verdict
 	time     time.Time
 	starting bool // nodes may still be joining
 	sends    bool // this director sends the notifications
-	hasEvent func(*api.Problem) bool
-	planned  func(*api.Problem) bool
+	hasEvent func(*problem.Problem) bool
+	planned  func(*problem.Problem) bool
 }
 
 // verdictWatch finds the changes between verdicts that deserve a message. It ignores those that do not last, such as a failover.
@@ -84,8 +84,8 @@ type verdictWatch struct {
 }
 
 // pause returns the time until the next evaluation. It is short if that must confirm a change, or find out whether a VIP has arrived.
-func (w *verdictWatch) pause(v *api.Verdict, servers int) time.Duration {
-	moving := slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Is(problem.Handover) && p.VIP != "" })
+func (w *verdictWatch) pause(v *admin.Verdict, servers int) time.Duration {
+	moving := slices.ContainsFunc(v.Problems, func(p problem.Problem) bool { return p.Is(problem.Handover) && p.VIP != "" })
 	if v.State != w.reported || moving || w.pending || !w.gathering.IsZero() {
 		return verdictInterval
 	}
@@ -100,8 +100,8 @@ func usualPause(servers int) time.Duration {
 func (w *verdictWatch) step(e *evaluation) *changes {
 	state := e.verdict.State
 	confirmed := state == w.last
-	w.last, w.settled = state, w.settled || state == api.Healthy
-	if state == api.Undetermined {
+	w.last, w.settled = state, w.settled || state == admin.Healthy
+	if state == admin.Undetermined {
 		return nil
 	}
 	growing := w.record(e)
@@ -164,7 +164,7 @@ func (w *verdictWatch) record(e *evaluation) (growing bool) {
 }
 
 // extentOf measures the sorted problems of one key. Further nodes that report the same one do not make it worse.
-func extentOf(list []api.Problem) (x extent) {
+func extentOf(list []problem.Problem) (x extent) {
 	for i := range list {
 		if p := &list[i]; p.Node == list[0].Node && p.Severity == list[0].Severity {
 			x = extent{state: slices.Index(states, string(p.Severity)), count: x.count + 1}
@@ -261,8 +261,10 @@ func (w *verdictWatch) repeatUnsent(after time.Time) {
 }
 
 // difference returns the problems of a that b lacks.
-func difference(a, b []api.Problem) []api.Problem {
-	return slices.DeleteFunc(slices.Clone(a), func(p api.Problem) bool {
-		return slices.ContainsFunc(b, func(q api.Problem) bool { return p.Severity == q.Severity && p.Text == q.Text && p.Cause == q.Cause })
+func difference(a, b []problem.Problem) []problem.Problem {
+	return slices.DeleteFunc(slices.Clone(a), func(p problem.Problem) bool {
+		return slices.ContainsFunc(b, func(q problem.Problem) bool {
+			return p.Severity == q.Severity && p.Text == q.Text && p.Cause == q.Cause
+		})
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/phrase"
@@ -25,14 +26,14 @@ const (
 )
 
 // events returns the messages about c, which leads to the verdict v.
-func (c *changes) events(v *api.Verdict, cluster *api.Cluster) (out []notify.Event) {
+func (c *changes) events(v *admin.Verdict, cluster *api.Cluster) (out []notify.Event) {
 	news := slices.Concat(c.begun, c.quiet)
 	// A certificate that has expired no longer expires soon, but that is no recovery.
-	ended := slices.DeleteFunc(c.ended, func(p api.Problem) bool {
+	ended := slices.DeleteFunc(c.ended, func(p problem.Problem) bool {
 		return p.Is(problem.CertificateExpires) &&
-			slices.ContainsFunc(v.Problems, func(q api.Problem) bool { return q.Is(problem.CertificateExpired) && q.Subject == p.Subject })
+			slices.ContainsFunc(v.Problems, func(q problem.Problem) bool { return q.Is(problem.CertificateExpired) && q.Subject == p.Subject })
 	})
-	if certificates := slices.DeleteFunc(slices.Clone(news), func(p api.Problem) bool { return !p.OfCertificate() }); len(certificates) > 0 {
+	if certificates := slices.DeleteFunc(slices.Clone(news), func(p problem.Problem) bool { return !p.OfCertificate() }); len(certificates) > 0 {
 		out = append(out, certificateEvent(certificates, cluster))
 		if len(certificates) == len(news) && !c.stateChanged {
 			news, c.begun = nil, nil
@@ -48,8 +49,8 @@ func (c *changes) events(v *api.Verdict, cluster *api.Cluster) (out []notify.Eve
 	if c.stateChanged && !c.planned {
 		e.Level = max(e.Level, levels[c.state])
 	}
-	isCause := func(p api.Problem) bool { return string(p.Severity) == v.State }
-	if c.stateChanged && v.State != api.Healthy && !slices.ContainsFunc(news, isCause) {
+	isCause := func(p problem.Problem) bool { return string(p.Severity) == v.State }
+	if c.stateChanged && v.State != admin.Healthy && !slices.ContainsFunc(news, isCause) {
 		news = append(news, v.Problems[0])
 	}
 	if len(news) > 0 {
@@ -64,7 +65,7 @@ func (c *changes) events(v *api.Verdict, cluster *api.Cluster) (out []notify.Eve
 }
 
 // certificateEvent has the kinds by which sinks have always selected certificates: health for distributors, and reload for directors.
-func certificateEvent(list []api.Problem, c *api.Cluster) notify.Event {
+func certificateEvent(list []problem.Problem, c *api.Cluster) notify.Event {
 	slices.SortFunc(list, problem.ByText)
 	problem.Sort(list)
 	e := notify.Event{Kind: notifyconf.Health, Server: list[0].Node, Level: levelOf(list), Text: listProblems(list, maxExplained)}
@@ -78,9 +79,9 @@ func certificateEvent(list []api.Problem, c *api.Cluster) notify.Event {
 }
 
 // levels has the level of the events for each state and severity.
-var levels = map[string]slog.Level{api.Healthy: slog.LevelInfo, api.Degraded: slog.LevelWarn, api.Critical: slog.LevelError}
+var levels = map[string]slog.Level{admin.Healthy: slog.LevelInfo, admin.Degraded: slog.LevelWarn, admin.Critical: slog.LevelError}
 
-func levelOf(list []api.Problem) (level slog.Level) {
+func levelOf(list []problem.Problem) (level slog.Level) {
 	for i := range list {
 		level = max(level, levels[string(list[i].Severity)])
 	}
@@ -88,16 +89,16 @@ func levelOf(list []api.Problem) (level slog.Level) {
 }
 
 // inOrderOf returns some problems of a verdict in its order, which has causes first.
-func inOrderOf(v *api.Verdict, some []api.Problem) []api.Problem {
-	wanted := make(map[api.Problem]bool, len(some))
+func inOrderOf(v *admin.Verdict, some []problem.Problem) []problem.Problem {
+	wanted := make(map[problem.Problem]bool, len(some))
 	for _, p := range some {
 		wanted[p] = true
 	}
-	return slices.DeleteFunc(slices.Clone(v.Problems), func(p api.Problem) bool { return !wanted[p] })
+	return slices.DeleteFunc(slices.Clone(v.Problems), func(p problem.Problem) bool { return !wanted[p] })
 }
 
 // listProblems returns as many problems as fit into a message, the first ones with their causes.
-func listProblems(list []api.Problem, explained int) string {
+func listProblems(list []problem.Problem, explained int) string {
 	var b strings.Builder
 	for i := range list {
 		if b.Len() > maxList {
@@ -135,7 +136,7 @@ func hasFault(m *api.Member) bool {
 }
 
 // hasOwnEvent reports whether the beginning of a problem needs no message, because the part that has found it sends a warning.
-func hasOwnEvent(p *api.Problem, c *api.Cluster, log *events.Log) bool {
+func hasOwnEvent(p *problem.Problem, c *api.Cluster, log *events.Log) bool {
 	// These events are not repeated if the same conflict returns.
 	recent := func(kind string) bool { return time.Since(log.LastWarning(kind)) < maxVerdictInterval+maxGathering }
 	switch {

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -22,30 +23,30 @@ type pagedSite struct {
 	watch   verdictWatch
 	now     time.Time
 	log     *events.Log
-	lasting []api.Problem
+	lasting []problem.Problem
 	standby bool
 	stops   plannedwork.Stops
 	sent    []notify.Event
 }
 
 // newPagedSite returns a site whose lasting problems have been reported.
-func newPagedSite(lasting ...api.Problem) *pagedSite {
-	s := &pagedSite{watch: verdictWatch{reported: api.Healthy}, now: time.Now(), lasting: lasting,
+func newPagedSite(lasting ...problem.Problem) *pagedSite {
+	s := &pagedSite{watch: verdictWatch{reported: admin.Healthy}, now: time.Now(), lasting: lasting,
 		log: events.NewLog(slog.New(slog.DiscardHandler))}
 	s.run(60)
 	s.sent = nil
 	return s
 }
 
-func (s *pagedSite) run(seconds int, problems ...api.Problem) {
-	c, v := &api.Cluster{Node: "d1"}, &api.Verdict{State: api.Healthy, Problems: slices.Concat(s.lasting, problems)}
+func (s *pagedSite) run(seconds int, problems ...problem.Problem) {
+	c, v := &api.Cluster{Node: "d1"}, &admin.Verdict{State: admin.Healthy, Problems: slices.Concat(s.lasting, problems)}
 	if problem.Sort(v.Problems); len(v.Problems) > 0 {
 		v.State = string(v.Problems[0].Severity)
 	}
 	for end := s.now.Add(time.Duration(seconds) * time.Second); s.now.Before(end); s.now = s.now.Add(verdictInterval) {
 		work := plannedwork.Work{Stops: &s.stops, Cluster: c, Now: s.now}
 		e := evaluation{verdict: v, time: s.now, sends: !s.standby, planned: work.Explains,
-			hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, s.log) }}
+			hasEvent: func(p *problem.Problem) bool { return hasOwnEvent(p, c, s.log) }}
 		if changed := s.watch.step(&e); changed != nil && e.sends {
 			s.sent = append(s.sent, changed.events(v, c)...)
 		}
@@ -66,7 +67,7 @@ func (s *pagedSite) expect(t *testing.T, levels, text string) {
 	s.sent = nil
 }
 
-func poolProblem(name string, severity problem.Severity) api.Problem {
+func poolProblem(name string, severity problem.Severity) problem.Problem {
 	return problem.PoolDown.New(problem.Details{Pool: name, Text: name, Severity: severity})
 }
 
@@ -120,7 +121,7 @@ func TestThousandServersPageOnce(t *testing.T) {
 	for _, kind := range []*problem.Kind{problem.ServerDown, problem.PoolImpaired} {
 		for _, perEvaluation := range []int{1000, 200, 25} {
 			s := newPagedSite()
-			var down []api.Problem
+			var down []problem.Problem
 			for i := range 1000 {
 				name := fmt.Sprint("web", i)
 				s.log.Health(health.Event{Service: "web", Server: name, State: "down", Bad: true})
@@ -170,7 +171,7 @@ func TestOnlyUnplannedTakeoversWarn(t *testing.T) {
 		for _, active := range []string{"", "d2", "d1", "", "d2", "d2"} {
 			c := api.Cluster{Node: "d2", Mode: row.mode, Members: []api.Member{{Name: "d1", State: row.state}},
 				Groups: []api.Group{{Name: "a", Active: active}, {Name: "b", Active: active}}}
-			got = append(got, moves.events(&c, &api.Verdict{Problems: problem.PoolDown.Each("shop")}, time.Now())...)
+			got = append(got, moves.events(&c, &admin.Verdict{Problems: problem.PoolDown.Each("shop")}, time.Now())...)
 		}
 		if len(got) > 1 || (len(got) == 1) != row.want || row.want && !strings.HasSuffix(got[0].Text, "open problems: shop") {
 			t.Errorf("%+v: %+v", row, got)

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -80,14 +80,11 @@ func (s *Reader) doctorSubject() *doctor.Facts {
 }
 
 // hooks returns the state of the role hooks.
-func (s *Reader) hooks() (out []api.Hook) {
+func (s *Reader) hooks() (out []admin.Hook) {
 	if s.o.Notifications == nil {
 		return nil
 	}
-	for _, h := range s.o.Notifications.Hooks() {
-		out = append(out, api.Hook(h))
-	}
-	return out
+	return s.o.Notifications.Hooks()
 }
 
 // reported returns the problems of all live nodes, except for directors that are leaving or belong to another cluster.

@@ -4,11 +4,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // reporter turns the surveys of a [Watcher] into events.
@@ -24,7 +25,7 @@ func newReporter(site *Reader, log *events.Log) *reporter {
 		role, _, _ := site.director.Roles.Of(group)
 		return role.Planned
 	}
-	return &reporter{site: site, events: log, watch: verdictWatch{reported: api.Healthy},
+	return &reporter{site: site, events: log, watch: verdictWatch{reported: admin.Healthy},
 		moves: takeovers{holders: make(map[string]string), planned: planned}}
 }
 
@@ -34,7 +35,7 @@ func (r *reporter) report(site *verdict.Site, servers int, out plannedwork.Serve
 	v, c := new(verdict.Of(site)), site.Cluster
 	r.site.planned.observe(r.site.director.Node, site.Now)
 	work := plannedwork.Work{Stops: &r.site.planned.stops, Cluster: c, Servers: out, Now: site.Now}
-	if v.State == api.Healthy && len(out) == 0 {
+	if v.State == admin.Healthy && len(out) == 0 {
 		work.Stops.Settle()
 	}
 	overdue := r.events.WarnOverdue()
@@ -42,7 +43,7 @@ func (r *reporter) report(site *verdict.Site, servers int, out plannedwork.Serve
 		r.events.Put(x, true)
 	}
 	e := evaluation{verdict: v, time: site.Now, starting: time.Since(r.site.start) < startGrace, sends: reportsVerdict(c),
-		hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, r.events) }, planned: work.Explains}
+		hasEvent: func(p *problem.Problem) bool { return hasOwnEvent(p, c, r.events) }, planned: work.Explains}
 	if e.sends {
 		r.watch.repeatUnsent(site.Now.Add(-2 * usualPause(servers)))
 	}
@@ -51,7 +52,7 @@ func (r *reporter) report(site *verdict.Site, servers int, out plannedwork.Serve
 			r.events.Put(x, e.sends)
 		}
 	}
-	starting := (e.starting && !r.watch.settled) || v.State == api.Undetermined
+	starting := (e.starting && !r.watch.settled) || v.State == admin.Undetermined
 	pending := r.site.evaluateIncidents(&work, services, slices.Concat(v.Problems, r.moves.problems(site.Now)), starting)
 	if r.moves.pending || overdue || pending {
 		return verdictInterval

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/timelimit"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -95,9 +96,9 @@ func (s *Reader) collectTraffic(list lister, out *exposition.Set) {
 			d := &e.Destinations[j]
 			now.Active += uint64(d.Counts.Active)
 			now.Inactive += uint64(d.Counts.Inactive)
-			entries[d.DestKey] = api.Drained
+			entries[d.DestKey] = admin.Drained
 			if d.Weight > 0 {
-				entries[d.DestKey] = api.In
+				entries[d.DestKey] = admin.In
 			}
 		}
 		states := make(map[string]uint64)
@@ -105,7 +106,7 @@ func (s *Reader) collectTraffic(list lister, out *exposition.Set) {
 			r := &s.RealServers[j]
 			states[localState(r, cmp.Or(entries[r.DestKey], api.Out), verdicts[s.Key])]++
 		}
-		for _, state := range []string{api.In, api.Drained, api.Out} {
+		for _, state := range []string{admin.In, admin.Drained, api.Out} {
 			out.Add(descServers, service.And(exposition.Label("state", state)), float64(states[state]))
 		}
 		out.Add(descNow, service.And(stateActive), float64(now.Active))

@@ -16,10 +16,12 @@ import (
 	"github.com/drover-lb/drover/api/drains/drain"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -36,7 +38,7 @@ type view struct {
 	tables     map[string]tableCounters // by name, of the directors that responded
 	active     map[string]string        // group: the director that has it
 	// routing is how each director advertises the anycast VIPs, by name.
-	routing  map[string]*api.Routing
+	routing  map[string]*gossip.Routing
 	synced   bool              // directors synchronise connections, so each has all of them
 	lacking  map[string]string // pools without members, with the existing pools
 	errors   []directorstatus.ErrorStatus
@@ -65,7 +67,7 @@ const repairVisible = 10 * time.Minute
 type agentView struct {
 	name, state string
 	since       time.Time
-	agent       *api.Agent
+	agent       *gossip.Agent
 }
 
 // serverState is a real server in a state.
@@ -152,7 +154,7 @@ func (v *view) eachService(f func(*api.Service)) {
 // service returns the state of a service, whose real servers it appends to servers.
 func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, servers []api.Server) api.Service {
 	s := api.Service{Name: full.Name, Service: full.Endpoint(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.VIP()],
-		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: servers, MinServers: full.MinServers}
+		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: admin.In, Servers: servers, MinServers: full.MinServers}
 	key := full.Key.String()
 	v.local.load(full.Key, key, v.drains)
 	from := v.node // the director whose connection counts are shown
@@ -190,7 +192,7 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, s
 		s.Counts.Add(d.Counts)
 	}
 	s.Servers = append(s.Servers, v.absentMembers(full)...)
-	if s.State == api.In && !slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.State == api.In }) {
+	if s.State == admin.In && !slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.State == admin.In }) {
 		s.State = api.Out
 		s.Reasons = append(s.Reasons, v.whyUnserved(&s))
 	}
@@ -307,7 +309,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
 	}
-	if member && a.state == cluster.Failed.String() && len(svc.Checks) == 0 && d.State == api.In {
+	if member && a.state == cluster.Failed.String() && len(svc.Checks) == 0 && d.State == admin.In {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored,
 			Text:   "it still gets connections although its agent is unreachable, because the service has no checks",
 			Change: "add checks to the service, or take it out: drover server drain " + shellWord(a.name)})
@@ -348,7 +350,7 @@ func (v *view) stateSince(svc *spec.Service, r *spec.RealServer, d *api.Server, 
 	}
 	wasDown := verdict.State == health.Up && d.LastCheck != nil && d.LastCheck.Failures > 0
 	switch {
-	case d.State == api.In:
+	case d.State == admin.In:
 		if wasDown && (since == nil || verdict.Since.After(*since)) {
 			return new(verdict.Since)
 		}
@@ -383,11 +385,11 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 	case !listed:
 		d.State = api.Out
 	case d.Weight > 0:
-		d.State = api.In
+		d.State = admin.In
 	case progress.Drain != drain.Drained.String() && d.Counts.Active+d.Counts.Inactive > 0:
-		d.State = api.Draining
+		d.State = admin.Draining
 	default:
-		d.State = api.Drained
+		d.State = admin.Drained
 	}
 	return progress
 }
@@ -397,16 +399,16 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, member bool) []api.Reason {
 	how := ""
 	switch {
-	case d.Drain == nil || !r.Drain.On && d.State != api.Draining:
+	case d.Drain == nil || !r.Drain.On && d.State != admin.Draining:
 	case d.State == api.Out && d.Drain.Then == spec.DrainRemove:
 		how = "was removed from the table by its drain"
-	case d.State == api.In:
+	case d.State == admin.In:
 		how = "is about to be drained"
 	default:
 		how = d.Drain.Predicate()
 	}
 	switch {
-	case r.Drain.ByAgent && a != nil && d.State == api.In:
+	case r.Drain.ByAgent && a != nil && d.State == admin.In:
 		return []api.Reason{{Source: "agent", Text: drains.LastResortText, Change: "start drover-realserver on " + a.name}}
 	case r.Drain.ByAgent && a != nil:
 		return []api.Reason{{Source: "agent", Text: "its agent is being stopped, and it " + cmp.Or(how, "is drained"),
@@ -448,7 +450,7 @@ func (v *view) drain(service string, d *api.Server, progress *serverCounters) *a
 	}
 	state := drain.Draining
 	switch {
-	case d.State == api.Drained:
+	case d.State == admin.Drained:
 		state = drain.Drained
 	case !x.Until.IsZero() && !v.now.Before(x.Until):
 		state = drain.Expired
@@ -479,9 +481,9 @@ func drainsOf(st *controller.Status) map[[2]string]directorstatus.DrainStatus {
 // intendedState returns the state that follows from a weight in the specification.
 func intendedState(weight uint32) string {
 	if weight == 0 {
-		return api.Draining
+		return admin.Draining
 	}
-	return api.In
+	return admin.In
 }
 
 // shellWord quotes a name for the shell if necessary.

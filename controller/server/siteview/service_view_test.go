@@ -14,8 +14,10 @@ import (
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -55,20 +57,20 @@ func TestServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	ip := netip.MustParseAddr
-	vip := func(ready bool, phase, reason string) []api.AgentVIP {
-		return []api.AgentVIP{{Address: ip("192.0.2.10"), Ready: ready, Phase: phase, Reason: reason}}
+	vip := func(ready bool, phase, reason string) []gossip.AgentVIP {
+		return []gossip.AgentVIP{{Address: ip("192.0.2.10"), Ready: ready, Phase: phase, Reason: reason}}
 	}
 	agents := []agentView{
-		{"draining", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.31"), Weight: 5, Draining: true, VIPs: vip(true, "silent", "")}},
-		{"gone", "left", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.32"), Weight: 1}},
-		{"good", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.33"), Weight: 7, VIPs: vip(true, "silent", ""),
-			Repairs: []api.Repair{{When: time.Now().Add(-time.Hour), What: "an old one"}, {When: time.Now().Add(-time.Minute), What: "192.0.2.99 was taken off", VIP: ip("192.0.2.99")}, // of another service
+		{"draining", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.31"), Weight: 5, Draining: true, VIPs: vip(true, "silent", "")}},
+		{"gone", "left", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.32"), Weight: 1}},
+		{"good", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.33"), Weight: 7, VIPs: vip(true, "silent", ""),
+			Repairs: []admin.Repair{{When: time.Now().Add(-time.Hour), What: "an old one"}, {When: time.Now().Add(-time.Minute), What: "192.0.2.99 was taken off", VIP: ip("192.0.2.99")}, // of another service
 				{When: time.Now().Add(-time.Minute), What: "192.0.2.10 was taken off", VIP: ip("192.0.2.10")}}}},
-		{"loud", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.34"), Weight: 1, VIPs: vip(false, "answered", "proxy")}},
-		{"mute", "failed", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.35"), Weight: 1, VIPs: vip(true, "silent", "")}},
-		{"new", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.36"), Weight: 1}},
-		{"other", "alive", time.Time{}, &api.Agent{Pool: "mail", Address: ip("10.0.0.37"), Weight: 1}},
-		{"six", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("fd00::1"), Weight: 1, VIPs: vip(true, "silent", "")}},
+		{"loud", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.34"), Weight: 1, VIPs: vip(false, "answered", "proxy")}},
+		{"mute", "failed", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.35"), Weight: 1, VIPs: vip(true, "silent", "")}},
+		{"new", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.36"), Weight: 1}},
+		{"other", "alive", time.Time{}, &gossip.Agent{Pool: "mail", Address: ip("10.0.0.37"), Weight: 1}},
+		{"six", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("fd00::1"), Weight: 1, VIPs: vip(true, "silent", "")}},
 	}
 	members := []spec.Member{
 		{Name: "draining", Pool: "web", Address: ip("10.0.0.31"), Weight: 5, Drain: spec.Drain{On: true}, VIPs: []netip.Addr{ip("192.0.2.10")}},
@@ -151,7 +153,7 @@ func TestServices(t *testing.T) {
 
 	// The view of the other director, whose kernel has other connections, while the active one does not respond.
 	v = &view{node: "d2", base: &f.Spec, full: &full, tables: map[string]tableCounters{"d2": there}, active: map[string]string{"default": "d1"}}
-	if s := v.services()[0]; s.Counts != (api.Counts{}) || s.Servers[4].State != api.In || s.Traffic.Connections != 11 {
+	if s := v.services()[0]; s.Counts != (api.Counts{}) || s.Servers[4].State != admin.In || s.Traffic.Connections != 11 {
 		t.Errorf("without the active one: %+v", s)
 	}
 	// A standalone director.
@@ -220,7 +222,7 @@ func TestMayLackVIP(t *testing.T) {
 	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo, so run there: " +
 		"drover doctor --role realserver"
 	agent := func(state string, ready bool) []agentView {
-		return []agentView{{"web1", state, time.Time{}, &api.Agent{Address: svc.RealServers[0].Addr, VIPs: []api.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
+		return []agentView{{"web1", state, time.Time{}, &gossip.Agent{Address: svc.RealServers[0].Addr, VIPs: []gossip.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
 	}
 	for _, tc := range []struct {
 		cause  healthcheck.Cause
@@ -266,7 +268,7 @@ func TestUpdateTimes(t *testing.T) {
 		state string
 		since int
 	}{
-		{in, api.In, 0}, {in, api.In, 0}, {drained, api.Draining, 2}, {drained, api.Draining, 2}, {none, api.Out, 4}, {none, api.Out, 4}, {in, api.In, 6}, {none, api.Out, 7}, {unpooled, "", 0}, {in, api.In, 9},
+		{in, admin.In, 0}, {in, admin.In, 0}, {drained, admin.Draining, 2}, {drained, admin.Draining, 2}, {none, api.Out, 4}, {none, api.Out, 4}, {in, admin.In, 6}, {none, api.Out, 7}, {unpooled, "", 0}, {in, admin.In, 9},
 	} {
 		m = updateTimes(m, step.s, at(i))
 		want := map[serverState]time.Time{key(step.state): at(step.since)}
@@ -292,8 +294,8 @@ func TestAnycastServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	vip := f.Spec.VIPs[0].Prefix.Addr()
-	routing := func(state, behind string) *api.Routing {
-		return &api.Routing{VIPs: []netip.Addr{vip}, Behind: behind, Routers: []api.Router{{State: state}}}
+	routing := func(state, behind string) *gossip.Routing {
+		return &gossip.Routing{VIPs: []netip.Addr{vip}, Behind: behind, Routers: []gossip.Router{{State: state}}}
 	}
 	table := func(connections uint64) tableCounters {
 		c := api.Counts{Active: connections}
@@ -301,9 +303,9 @@ func TestAnycastServices(t *testing.T) {
 		return tableCounters{"TCP 198.51.100.10:80": {Traffic: x, Servers: map[string]*serverCounters{"10.0.0.11:80": {Weight: 1, Counts: c, Traffic: x}}}}
 	}
 	v := &view{node: "d1", now: time.Now(), base: &f.Spec, full: &f.Spec, tables: map[string]tableCounters{"d1": table(1), "d2": table(10), "d3": table(100)}, active: map[string]string{"default": "d2"},
-		routing: map[string]*api.Routing{"d1": routing("established", ""), "d2": routing("established", "it is in maintenance"), "d3": routing("active", ""), "d4": {}}}
+		routing: map[string]*gossip.Routing{"d1": routing("established", ""), "d2": routing("established", "it is in maintenance"), "d3": routing("active", ""), "d4": {}}}
 	s := v.services()[0]
-	if fmt.Sprint(s.Directors, s.Behind) != "[d1 d2 d3] map[d2:it is in maintenance d3:no router has a session with it]" || s.Announce != "bgp" || s.Active != "d2" || len(s.Reasons) != 0 || s.State != api.In {
+	if fmt.Sprint(s.Directors, s.Behind) != "[d1 d2 d3] map[d2:it is in maintenance d3:no router has a session with it]" || s.Announce != "bgp" || s.Active != "d2" || len(s.Reasons) != 0 || s.State != admin.In {
 		t.Errorf("%+v", s)
 	}
 	if s.Counts.Active != 111 || s.Traffic.Connections != 111 {
@@ -313,8 +315,8 @@ func TestAnycastServices(t *testing.T) {
 	if s = v.services()[0]; s.Counts.Active != 10 || s.Traffic.Connections != 111 {
 		t.Errorf("synchronised directors: %+v, %+v", s.Counts, s.Traffic)
 	}
-	v.active["default"], v.routing = "", map[string]*api.Routing{"d3": routing("active", "")}
-	if s = v.services()[0]; s.State != api.In || len(s.Reasons) != 2 || s.Reasons[0].Source != "election" || s.Reasons[1].Text != "198.51.100.10 is not advertised to any router" {
+	v.active["default"], v.routing = "", map[string]*gossip.Routing{"d3": routing("active", "")}
+	if s = v.services()[0]; s.State != admin.In || len(s.Reasons) != 2 || s.Reasons[0].Source != "election" || s.Reasons[1].Text != "198.51.100.10 is not advertised to any router" {
 		t.Errorf("%+v", s)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/drains"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/verdict"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
@@ -18,7 +19,7 @@ import (
 )
 
 // Routing returns how this director advertises the anycast VIPs; nil without them.
-func (s *Reader) Routing(ctx context.Context) *api.Routing {
+func (s *Reader) Routing(ctx context.Context) *gossip.Routing {
 	return s.director.Routing(ctx)
 }
 

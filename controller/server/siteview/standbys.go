@@ -14,7 +14,7 @@ import (
 
 // withoutStaleTable returns a report, with an incomplete table if it is from an earlier process. A restarted director is alive before
 // its first report arrives.
-func withoutStaleTable(sync *api.SyncReport, r *cluster.Record, m *cluster.Member) *api.SyncReport {
+func withoutStaleTable(sync *gossip.SyncReport, r *cluster.Record, m *cluster.Member) *gossip.SyncReport {
 	if sync != nil && sync.Enabled && r.Version.Epoch < m.Start {
 		sync = new(*sync)
 		sync.Table = &gossip.TableReport{Lacks: true}

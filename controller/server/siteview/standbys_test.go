@@ -31,8 +31,8 @@ func TestIncompleteStandbys(t *testing.T) {
 		"an old holder, close counts":   {static, nil, &report{Lacks: true}, 95, ""},
 	} {
 		members := []api.Member{
-			{State: "alive", Conns: &api.Conns{Active: tc.active}, Sync: &api.SyncReport{Table: tc.standby}},
-			{State: "alive", Conns: &api.Conns{Active: 100}, Sync: &api.SyncReport{Table: tc.holder}, Active: []string{"default"}},
+			{State: "alive", Conns: &gossip.Conns{Active: tc.active}, Sync: &gossip.SyncReport{Table: tc.standby}},
+			{State: "alive", Conns: &gossip.Conns{Active: 100}, Sync: &gossip.SyncReport{Table: tc.holder}, Active: []string{"default"}},
 		}
 		markBehind(members, tc.spec)
 		got := map[bool]string{true: "behind "}[members[0].Behind]
@@ -47,7 +47,7 @@ func TestIncompleteStandbys(t *testing.T) {
 
 func TestRestartedStandbyIsIncomplete(t *testing.T) {
 	for epoch, want := range map[uint64]bool{1: false, 2: true, 3: true} {
-		sync := &api.SyncReport{Enabled: true, Table: &gossip.TableReport{Complete: true}}
+		sync := &gossip.SyncReport{Enabled: true, Table: &gossip.TableReport{Complete: true}}
 		got := withoutStaleTable(sync, &cluster.Record{Version: cluster.Version{Epoch: epoch}}, &cluster.Member{Start: 2})
 		if got.Table.Complete != want || !sync.Table.Complete {
 			t.Errorf("a report of epoch %d, after start 2: %+v", epoch, sync.Table)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -94,7 +96,7 @@ services:
 			states = append(states, r.State)
 		}
 	}
-	if !slices.Equal(states, []string{api.In, api.In, api.Out, api.In, api.Out}) || !slices.Equal(active, []uint64{6, 0, 3}) {
+	if !slices.Equal(states, []string{admin.In, admin.In, api.Out, admin.In, api.Out}) || !slices.Equal(active, []uint64{6, 0, 3}) {
 		t.Errorf("states %v, connections %v", states, active)
 	}
 	got := verdict.Of(site)
@@ -105,16 +107,16 @@ services:
 }
 
 func TestVerdictEventsIgnoreShortChanges(t *testing.T) {
-	states := map[rune]string{'h': api.Healthy, 'd': api.Degraded, 'c': api.Critical, 'u': api.Undetermined}
+	states := map[rune]string{'h': admin.Healthy, 'd': admin.Degraded, 'c': admin.Critical, 'u': admin.Undetermined}
 	for _, tc := range []struct{ starting, later, want string }{
 		{"cch", "hchh", ""},
 		{"", "cccdhh", "ch"},
 		{"hdd", "uud", "d"},
 		{"ccc", "c", "c"},
 	} {
-		w, got := verdictWatch{reported: api.Healthy}, ""
+		w, got := verdictWatch{reported: admin.Healthy}, ""
 		for i, c := range tc.starting + tc.later {
-			if w.step(&evaluation{verdict: &api.Verdict{State: states[c]}, starting: i < len(tc.starting)}) != nil {
+			if w.step(&evaluation{verdict: &admin.Verdict{State: states[c]}, starting: i < len(tc.starting)}) != nil {
 				got += string(c)
 			}
 		}
@@ -130,12 +132,12 @@ func TestVerdictPause(t *testing.T) {
 		name, reported, code string
 		want                 time.Duration
 	}{
-		{"no change", api.Degraded, "vip_claimed", maxVerdictInterval},
-		{"a change", api.Healthy, "vip_claimed", verdictInterval},
-		{"a VIP is moving", api.Degraded, "handover", verdictInterval},
+		{"no change", admin.Degraded, "vip_claimed", maxVerdictInterval},
+		{"a change", admin.Healthy, "vip_claimed", verdictInterval},
+		{"a VIP is moving", admin.Degraded, "handover", verdictInterval},
 	} {
 		w := verdictWatch{reported: row.reported}
-		v := api.Verdict{State: api.Degraded, Problems: []api.Problem{{Code: row.code, VIP: "192.0.2.1"}}}
+		v := admin.Verdict{State: admin.Degraded, Problems: []problem.Problem{{Code: row.code, VIP: "192.0.2.1"}}}
 		if got := w.pause(&v, 10_000); got != row.want {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
 		}

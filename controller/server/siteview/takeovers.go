@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
@@ -28,12 +29,12 @@ type takeovers struct {
 	planned func(group string) bool // see [election.RoleChange]
 	holders map[string]string       // by group: the last active director
 	pending bool                    // a takeover is too recent to be evaluated
-	recent  []api.Problem           // the unplanned takeovers, as problems of the previous directors
+	recent  []problem.Problem       // the unplanned takeovers, as problems of the previous directors
 }
 
 // events returns one warning for the unplanned takeovers since the last call. It lists the open problems, because the queued notifications
 // of the previous director may be lost.
-func (t *takeovers) events(c *api.Cluster, v *api.Verdict, now time.Time) []notify.Event {
+func (t *takeovers) events(c *api.Cluster, v *admin.Verdict, now time.Time) []notify.Event {
 	e := notify.Event{Kind: notifyconf.Role, Level: slog.LevelWarn, State: election.Active.String()}
 	var taken []string
 	t.pending = false
@@ -56,7 +57,7 @@ func (t *takeovers) events(c *api.Cluster, v *api.Verdict, now time.Time) []noti
 		return nil
 	}
 	e.Text = "failover: " + c.Node + " has taken over " + strings.Join(taken, ", ")
-	open := slices.DeleteFunc(slices.Clone(v.Problems), func(p api.Problem) bool {
+	open := slices.DeleteFunc(slices.Clone(v.Problems), func(p problem.Problem) bool {
 		return p.Severity == problem.Notice || p.Is(problem.Handover)
 	})
 	if len(open) > 0 {
@@ -66,14 +67,14 @@ func (t *takeovers) events(c *api.Cluster, v *api.Verdict, now time.Time) []noti
 }
 
 // failoverProblem describes a takeover for its incident. The previous director may be back already.
-func failoverProblem(from, to string, now time.Time) api.Problem {
+func failoverProblem(from, to string, now time.Time) problem.Problem {
 	return problem.StandbyUnavailable.New(problem.Details{Node: from, Subject: problem.ByFailover, Since: now,
 		Text: "failover: " + to + " has taken over from " + from, Fix: "find the reason with journalctl -u drover-director on " + from})
 }
 
 // problems returns the takeovers of the last failoverMemory.
-func (t *takeovers) problems(now time.Time) []api.Problem {
-	t.recent = slices.DeleteFunc(t.recent, func(p api.Problem) bool { return now.Sub(p.Since) > failoverMemory })
+func (t *takeovers) problems(now time.Time) []problem.Problem {
+	t.recent = slices.DeleteFunc(t.recent, func(p problem.Problem) bool { return now.Sub(p.Since) > failoverMemory })
 	return t.recent
 }
 

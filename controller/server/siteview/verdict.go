@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -43,11 +44,11 @@ func (s *Reader) siteWithoutServices(ctx context.Context) (*verdict.Site, error)
 }
 
 // Verdict returns whether clients are served, and whether they would still be after one more failure.
-func (s *Reader) Verdict(ctx context.Context) (*api.Verdict, error) {
+func (s *Reader) Verdict(ctx context.Context) (*admin.Verdict, error) {
 	return s.verdictOf(ctx, s.listOnce(ctx)), nil
 }
 
-func (s *Reader) verdictOf(ctx context.Context, list lister) *api.Verdict {
+func (s *Reader) verdictOf(ctx context.Context, list lister) *admin.Verdict {
 	site, _, err := s.survey(ctx, list)
 	if err != nil {
 		return new(verdict.Unavailable(err))

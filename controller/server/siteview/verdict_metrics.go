@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api/exposition"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 var (
@@ -83,7 +84,7 @@ func collectServers(out *exposition.Set, service exposition.Labels, s *api.Servi
 		}
 		seen[d.Name] = true
 		weight := 0.0
-		if d.State == api.In {
+		if d.State == admin.In {
 			weight = float64(d.Weight)
 		}
 		server := exposition.Label("server", d.Name).And(service)

@@ -6,12 +6,13 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/cluster/gossip"
 )
 
 // viewIndex indexes the lists of a [view] that grow with the site, and that it consults for each real server.
 type viewIndex struct {
 	agents   map[netip.Addr]*agentView
-	unready  map[agentVIP]*api.AgentVIP
+	unready  map[agentVIP]*gossip.AgentVIP
 	errors   map[[2]string][]api.Reason             // by service and server
 	problems map[[2]string][]directorstatus.Problem // by their names
 }
@@ -26,7 +27,7 @@ func (v *view) index() *viewIndex {
 	if v.indexed != nil {
 		return v.indexed
 	}
-	x := &viewIndex{agents: make(map[netip.Addr]*agentView), unready: make(map[agentVIP]*api.AgentVIP),
+	x := &viewIndex{agents: make(map[netip.Addr]*agentView), unready: make(map[agentVIP]*gossip.AgentVIP),
 		errors: make(map[[2]string][]api.Reason), problems: make(map[[2]string][]directorstatus.Problem)}
 	for i := range slices.Backward(v.agents) { // the first one with an address applies
 		a := &v.agents[i]

@@ -10,9 +10,9 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
 	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -20,9 +20,9 @@ func TestTimeoutsChangedByHand(t *testing.T) {
 	var known knownTimeouts
 	for i, x := range []struct {
 		specified, have time.Duration
-		want            gossip.Severity
-	}{{0, 600, ""}, {0, 2, gossip.Degraded}, {0, 900, gossip.Notice}, {0, 600, ""}, {30, 2, ""}, {0, 30, ""}} {
-		var got gossip.Severity
+		want            problem.Severity
+	}{{0, 600, ""}, {0, 2, problem.Degraded}, {0, 900, problem.Notice}, {0, 600, ""}, {30, 2, ""}, {0, 30, ""}} {
+		var got problem.Severity
 		for _, p := range known.compare("d1", ipvs.Timeouts{TCP: x.specified * time.Second}, ipvs.Timeouts{TCP: x.have * time.Second}) {
 			got = p.Severity
 		}
