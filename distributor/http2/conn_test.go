@@ -117,7 +117,8 @@ func TestSplitInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	const head = "GET / HTTP/1.1\\r\\nHost: a\\r\\ncookie: a=1; b=2\\r\\n"
-	for _, part := range []string{`1 "` + head + `\r\n"`, `"hello world" "grpc-status: 0\n"`, `5 event 4, CANCEL`, `0 event 5, PROTOCOL_ERROR`} {
+	parts := []string{`1 "` + head + `\r\n"`, `"hello world" "grpc-status: 0\n"`, `5 event 4, CANCEL`, `0 event 5, PROTOCOL_ERROR`}
+	for _, part := range parts {
 		if !strings.Contains(want, part) {
 			t.Errorf("got %s\nwithout %s", want, part)
 		}
