@@ -37,6 +37,23 @@ func TestOrderOfStartAndStop(t *testing.T) {
 	})
 }
 
+// With arp_ignore 1, the router would get no reply for the host's own address. Later passes must keep the other value.
+func TestUnnumberedHostKeepsAnswering(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		h.unnumbered = true
+		r := h.start(t, "vips: [10.0.0.100]\n")
+		r.did("set arp_ignore 3", "set arp_announce 2", "add lo 10.0.0.100")
+		sleep(time.Minute)
+		r.did()
+		r.phase(vipA, Silent, "")
+		if err := r.stop(); err != nil {
+			t.Error(err)
+		}
+		h.asBefore()
+	})
+}
+
 func TestIdleAgentIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)

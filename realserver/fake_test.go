@@ -51,6 +51,8 @@ type host struct {
 	cannot   string // why nothing can be proven; "": it can
 	proofs   int
 	alarm    []string // times at which the host answered for a VIP on lo
+
+	unnumbered bool // see [Kernel]
 }
 
 func newHost(t *testing.T) *host {
@@ -201,6 +203,8 @@ func (h *host) RemoveDummy(name string) error {
 func (h *host) ARPIgnore(link string) (int, error) {
 	return max(h.get("all/arp_ignore"), h.get(link+"/arp_ignore")), nil
 }
+
+func (h *host) Unnumbered([]netip.Addr) bool { return h.unnumbered }
 
 // Prove implements Prover with the fake kernel.
 func (h *host) Prove(_ context.Context, ifi arpproof.Interface, addrs []netip.Addr) []arpproof.Verdict {

@@ -88,21 +88,10 @@ func (f *formerTunnels) expire(vips []netip.Addr, connections connectionLister, 
 
 // tunnelsInUse returns the tunnels of the configuration, and the former ones that connections may use; nil if they are not known yet.
 func (a *Agent) tunnelsInUse() *agentconf.Tunnels {
-	if a.cfg.Tunnels == nil || a.cfg.Learn || a.opts.EachConnection == nil && a.opts.Connections == nil {
+	if a.cfg.Tunnels == nil || a.cfg.Learn || a.opts.EachConnection == nil {
 		return a.cfg.Tunnels
 	}
-	return a.former.addTo(a.cfg.Tunnels, a.cfg, a.opts.eachConnection, time.Now())
-}
-
-func (o *Options) eachConnection(vips []netip.Addr, f func(listening.Connection)) error {
-	if o.EachConnection != nil {
-		return o.EachConnection(vips, f)
-	}
-	list, err := o.Connections(vips)
-	for _, c := range list {
-		f(c)
-	}
-	return err
+	return a.former.addTo(a.cfg.Tunnels, a.cfg, a.opts.EachConnection, time.Now())
 }
 
 // sameTunnel reports whether both carry the same VIP with the same encapsulation.

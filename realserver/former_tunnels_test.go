@@ -38,17 +38,17 @@ func TestFormerTunnelsStayForTheirConnections(t *testing.T) {
 			var f formerTunnels
 			now := time.Now()
 			for i, s := range tt.steps {
-				connections := func([]netip.Addr) (out []listening.Connection, _ error) {
+				connections := func(_ []netip.Addr, visit func(listening.Connection)) error {
 					for _, port := range s.clients {
-						out = append(out, listening.Connection{Client: netip.AddrPortFrom(netip.MustParseAddr("203.0.113.7"), port),
+						visit(listening.Connection{Client: netip.AddrPortFrom(netip.MustParseAddr("203.0.113.7"), port),
 							Local: netip.MustParseAddrPort("192.0.2.10:80"), State: listening.Established})
 					}
-					return out, nil
+					return nil
 				}
 				now = now.Add(s.after)
 				c := config(t, s.file)
 				var types []string
-				for _, x := range f.addTo(c.Tunnels, c, (&Options{Connections: connections}).eachConnection, now).List {
+				for _, x := range f.addTo(c.Tunnels, c, connections, now).List {
 					types = append(types, x.Type)
 				}
 				if got := strings.Join(types, " "); got != s.want {

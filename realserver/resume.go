@@ -11,11 +11,9 @@ import (
 // Resume adopts the VIPs that an earlier process has left on this host, until Set names others, and checks them once, as Run does. So Status
 // includes them before the directors have sent the configured VIPs. Use it for a configuration without VIPs, and call it before Run. It
 // returns an error if the state file cannot be read.
-func (a *Agent) Resume(ctx context.Context) error { return a.ResumeOr(ctx, nil, false) }
-
-// ResumeOr is like [Agent.Resume], but binds the remembered VIPs if no process has left any, as after a reboot. director is then passed to
-// [Agent.SetDirector].
-func (a *Agent) ResumeOr(ctx context.Context, remembered []netip.Addr, director bool) error {
+//
+// If no process has left any VIPs, as after a reboot, it binds the remembered ones, and passes director to [Agent.SetDirector].
+func (a *Agent) Resume(ctx context.Context, remembered []netip.Addr, director bool) error {
 	var err error
 	if a.store, err = openStore(a.opts.State); err != nil {
 		return err

@@ -21,7 +21,7 @@ func TestResume(t *testing.T) {
 		h := newHost(t)
 		h.start(t, three).kill()
 		r := h.agent(t, member())
-		if err := r.a.Resume(t.Context()); err != nil {
+		if err := r.a.Resume(t.Context(), nil, false); err != nil {
 			t.Fatal(err)
 		}
 		r.did()
@@ -42,7 +42,7 @@ func TestResume(t *testing.T) {
 
 		// Nothing was left: there is nothing to go on with.
 		r = h.agent(t, member())
-		if err := r.a.Resume(t.Context()); err != nil || len(r.a.VIPs()) > 0 {
+		if err := r.a.Resume(t.Context(), nil, false); err != nil || len(r.a.VIPs()) > 0 {
 			t.Errorf("%v, %v", r.a.VIPs(), err)
 		}
 	})
@@ -61,7 +61,7 @@ func TestResumeOnDirector(t *testing.T) {
 		r.kill()
 
 		r = h.agent(t, member())
-		if err := r.a.Resume(t.Context()); err != nil {
+		if err := r.a.Resume(t.Context(), nil, false); err != nil {
 			t.Fatal(err)
 		}
 		r.phase(vipA, Held, "")
@@ -84,7 +84,7 @@ func TestResumeIfHostAnswers(t *testing.T) {
 		h.start(t, three).kill()
 		h.stubborn = true
 		r := h.agent(t, member())
-		if err := r.a.Resume(t.Context()); err != nil {
+		if err := r.a.Resume(t.Context(), nil, false); err != nil {
 			t.Fatal(err)
 		}
 		for _, v := range r.a.Status().VIPs {

@@ -231,7 +231,7 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *agentcon
 		m.memory = newVIPMemory(gossip.NotesDir, c.Cluster.Name, m.log)
 		saved = m.memory.load(c)
 	}
-	if err := a.ResumeOr(ctx, saved.VIPs, saved.Director); err != nil {
+	if err := a.Resume(ctx, saved.VIPs, saved.Director); err != nil {
 		return err
 	}
 	if len(a.VIPs()) > 0 {

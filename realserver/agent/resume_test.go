@@ -59,6 +59,7 @@ func (h *silentHost) RemoveAddress(_ string, p netip.Prefix) error {
 func (h *silentHost) AddDummy(string) error                       { return nil }
 func (h *silentHost) RemoveDummy(string) error                    { return nil }
 func (h *silentHost) ARPIgnore(string) (int, error)               { return 1, nil }
+func (h *silentHost) Unnumbered([]netip.Addr) bool                { return false }
 func (h *silentHost) Changed() <-chan struct{}                    { return nil }
 func (h *silentHost) Apply([]sysctl.Row) ([]sysctl.Change, error) { return nil, nil }
 func (h *silentHost) Repair() ([]sysctl.Change, error)            { return nil, nil }

@@ -259,6 +259,3 @@ func (k *Kernel) Unnumbered(vips []netip.Addr) bool {
 	addrs, err := dump.All(func() ([]netlink.Addr, error) { return k.h.AddrList(l, netlink.FAMILY_V4) })
 	return err == nil && len(addrs) == 0
 }
-
-// The agent finds this method by a type assertion.
-var _ interface{ Unnumbered([]netip.Addr) bool } = (*Kernel)(nil)
