@@ -175,7 +175,13 @@ func TestFailedUpgradeChangesNothing(t *testing.T) {
 	}
 	x.configure(1, "")
 	self, _ := os.Readlink(x.program)
-	for program, want := range map[string]string{"/bin/false": "ended without taking over", "/missing": "failed to start"} {
+	withoutHandovers := filepath.Join(t.TempDir(), "old")
+	if err := os.WriteFile(withoutHandovers, []byte("#!/bin/sh\necho '{\"ready\": true}' >&3\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for program, want := range map[string]string{
+		"/bin/false": "ended without taking over", "/missing": "failed to start", withoutHandovers: "too far apart",
+	} {
 		x.link(program)
 		if _, err := x.upgrade(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %s: %v", program, err)

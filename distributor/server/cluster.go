@@ -48,7 +48,7 @@ type member struct {
 	contact   time.Time // when a record of another node was first seen
 }
 
-// newMember returns a member. Its role is a witness without a vote, which directors of all versions support.
+// newMember returns a member. Its role is a witness without a vote.
 func newMember(o *clusterconf.Options, log *slog.Logger) (*member, error) {
 	node, err := gossip.NewNode(o, cluster.Witness, log, prometheus.NewRegistry())
 	if err != nil {

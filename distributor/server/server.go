@@ -138,10 +138,11 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 	}
 	if u.Previous != nil {
 		s.reports, s.handovers = u.Previous.Reports, u.Previous.Handovers
-	} else if s.reports, err = upgrade.NewReports(); err != nil {
-		return nil, err
-	}
-	if s.handovers == nil {
+	} else {
+		s.reports, err = upgrade.NewReports()
+		if err != nil {
+			return nil, err
+		}
 		s.handovers, err = upgrade.NewHandovers()
 		if err != nil {
 			return nil, err

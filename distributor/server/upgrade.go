@@ -125,7 +125,7 @@ func (s *site) startSuccessor() (next *upgrade.Successor, err error) {
 // retire releases everything but the open connections, and reports those to the current process until ctx ends. Health checks continue, so
 // that close_when_down applies even without a current process.
 func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
-	s.handovers.StopReceiving(next)
+	s.handovers.StopReceiving()
 	s.proxy.Retire(proxy.Successor{HandOver: s.handovers.Send, Differs: *s.loaded.Load() != process.SignatureOf(s.Config)})
 	s.reporter.reports.Store(nil)
 	waiting, cancel := context.WithTimeout(ctx, time.Second)

@@ -97,10 +97,5 @@ func (h *Handovers) Receive(take func(fd int, description []byte)) {
 	})
 }
 
-// StopReceiving leaves further sockets to a successor. If that cannot take them, sending fails in all processes from now on.
-func (h *Handovers) StopReceiving(next *Successor) {
-	if !next.cooperates {
-		_ = unix.Shutdown(h.inFD, unix.SHUT_RD)
-	}
-	_ = h.in.Close()
-}
+// StopReceiving leaves further sockets to the successor.
+func (h *Handovers) StopReceiving() { _ = h.in.Close() }

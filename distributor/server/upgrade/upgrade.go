@@ -5,7 +5,7 @@
 //	old: the state that the new process needs
 //	new: ready, or why it cannot start; until then, the old process can kill it without any effect on clients
 //	old: commit
-//	old: retired, with the connections of all replaced processes, after it has stopped taking requests; only if both cooperate
+//	old: retired, with the connections of all replaced processes, after it has stopped taking requests
 //	old: released, after it has closed its status socket, web page and cluster port
 //
 // Processes of different versions talk to each other, so messages only get new optional fields.
@@ -32,7 +32,9 @@ const Flag = "takeover"
 // StartTimeout limits the start of the new process.
 const StartTimeout = time.Minute
 
-// The file descriptors that the new process inherits.
+var errTooOld = errors.New("the releases of the two processes are too far apart for a handover: stop the distributor, and start it again")
+
+// The file descriptors that the new process inherits. Two for handovers follow the listening sockets.
 const (
 	controlFD = 3 + iota
 	reportsReadFD
@@ -49,8 +51,9 @@ type message struct {
 	Commit   bool            `json:"commit,omitempty"`
 	Released bool            `json:"released,omitempty"`
 
-	// Cooperates marks the first message of a version that has [Handovers] and the message Retired. From the old process, it also means
-	// that two file descriptors for handovers follow the listening sockets.
+	// Cooperates is set in the first message of each process. Those of releases without [Handovers] lack it, and are rejected.
+	//
+	// Remnant of 0.10: without it, 0.10 neither takes the descriptors for handovers nor sends Retired.
 	Cooperates bool     `json:"cooperates,omitempty"`
 	Retired    []Report `json:"retired,omitempty"`
 }
@@ -101,12 +104,11 @@ func CommandOf(args []string) *Command {
 
 // Successor is the new process, as the old one sees it.
 type Successor struct {
-	PID        int
-	Version    string // set by Await
-	process    *os.Process
-	control    control
-	first      message
-	cooperates bool // set by Await
+	PID     int
+	Version string // set by Await
+	process *os.Process
+	control control
+	first   message
 }
 
 // Start starts the new process with copies of the listening sockets.
@@ -150,9 +152,11 @@ func (s *Successor) Await(ctx context.Context) error {
 	go func() { _ = s.control.send(s.first) }() // if this fails, so does receive
 	m, err := s.control.receive(ctx)
 	switch {
-	case err == nil && m.Ready:
-		s.Version, s.cooperates = m.Version, m.Cooperates
+	case err == nil && m.Ready && m.Cooperates:
+		s.Version = m.Version
 		return nil
+	case err == nil && m.Ready:
+		err = errTooOld
 	case err == nil:
 		err = fmt.Errorf("the new process cannot start: %s", m.Error)
 	case ctx.Err() == nil:
@@ -168,9 +172,7 @@ func (s *Successor) Commit() error { return s.control.send(message{Commit: true}
 
 // Retired reports that the old process takes no new requests, and which connections it and its predecessors have.
 func (s *Successor) Retired(reports []Report) {
-	if s.cooperates {
-		_ = s.control.send(message{Retired: reports}) // if this fails, the new process has ended
-	}
+	_ = s.control.send(message{Retired: reports}) // if this fails, the new process has ended
 }
 
 // Release reports that the old process has closed everything that only one process can have.
@@ -183,7 +185,7 @@ func (s *Successor) Release() {
 type Predecessor struct {
 	Sockets   []int // listening
 	Reports   *Reports
-	Handovers *Handovers // nil if the old process has none
+	Handovers *Handovers
 	State     json.RawMessage
 	control   control
 }
@@ -198,18 +200,20 @@ func Attach(ctx context.Context) (*Predecessor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to receive the state of the previous process: %w", err)
 	}
+	if !m.Cooperates { // the descriptors for handovers are missing
+		p.Fail(errTooOld)
+		return nil, errTooOld
+	}
 	for fd := controlFD; fd < firstSocketFD+m.Sockets; fd++ {
 		unix.CloseOnExec(fd)
 		if fd >= firstSocketFD {
 			p.Sockets = append(p.Sockets, fd)
 		}
 	}
-	if fd := firstSocketFD + m.Sockets; m.Cooperates {
-		unix.CloseOnExec(fd)
-		unix.CloseOnExec(fd + 1)
-		p.Handovers = handoversOf(fd, fd+1)
-	}
-	p.State = m.State
+	in := firstSocketFD + m.Sockets
+	unix.CloseOnExec(in)
+	unix.CloseOnExec(in + 1)
+	p.Handovers, p.State = handoversOf(in, in+1), m.State
 	return p, nil
 }
 
@@ -219,7 +223,7 @@ func (p *Predecessor) Fail(err error) { _ = p.control.send(message{Error: err.Er
 // Ready reports that this process can serve, and waits until the old one has stopped accepting connections, or has ended.
 func (p *Predecessor) Ready(ctx context.Context, version string) {
 	_ = p.control.send(message{Ready: true, Version: version, Cooperates: true})
-	if _, err := p.control.receive(ctx); err != nil || p.Handovers == nil {
+	if _, err := p.control.receive(ctx); err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
