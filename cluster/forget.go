@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Another node removes the records of a node that is gone with tombstones, which all releases understand. If the node returns, it
+// Another node removes the records of a node that is gone with tombstones. If the node returns, it
 // publishes its records again with later versions; see [Node.reclaimLocked].
 
 const (

@@ -200,13 +200,9 @@ func (n *Node) Keys(ctx context.Context) ([]KeyState, error) {
 	return n.requestKeys(ctx, opList, nil, nil)
 }
 
-// AddKey adds a key, given in base64, on every live member, so that all can decrypt messages with it.
-func (n *Node) AddKey(ctx context.Context, key string) ([]KeyState, error) {
-	return n.AddKeyTo(ctx, key, nil)
-}
-
-// AddKeyTo is like [Node.AddKey], but only adds the key on this node and the named ones, so that others, such as an uninvited node, do not
-// learn it. If a named node is not alive, the error is an [ErrUnchanged].
+// AddKeyTo adds a key, given in base64, on every live member, so that all can decrypt messages with it. With names, it only adds the key on
+// this node and those, so that others, such as an uninvited node, do not learn it. If a named node is not alive, the error is an
+// [ErrUnchanged].
 func (n *Node) AddKeyTo(ctx context.Context, key string, names []string) ([]KeyState, error) {
 	b, err := keyring.Parse(key)
 	if err != nil {
@@ -230,25 +226,15 @@ func (n *Node) checkAlive(names []string) error {
 // ErrUnchanged means that a change of keys was rejected before any member applied it.
 var ErrUnchanged = errors.New("nothing was changed")
 
-// UseKey makes every live member encrypt with a key, given in base64 or by its fingerprint. If a live member does not have
-// it, the error is an [ErrUnchanged].
-func (n *Node) UseKey(ctx context.Context, key string) ([]KeyState, error) {
-	return n.UseKeyOn(ctx, key, nil)
-}
-
-// UseKeyOn is like [Node.UseKey], but only for this node and the named ones. Other nodes that lack the key lose contact with the cluster.
+// UseKeyOn makes every live member encrypt with a key, given in base64 or by its fingerprint. If one does not have it, the error is an
+// [ErrUnchanged]. With names, it only concerns this node and those, and other nodes that lack the key lose contact with the cluster.
 func (n *Node) UseKeyOn(ctx context.Context, key string, names []string) ([]KeyState, error) {
 	return n.change(ctx, opUse, key, names, "the key %s is missing on %s: add it first",
 		func(s KeyState, fp string) bool { return slices.Contains(s.Keys, fp) })
 }
 
-// RemoveKey removes a key, given in base64 or by its fingerprint, from every live member. If one of them encrypts with it,
-// or none has it, the error is an [ErrUnchanged].
-func (n *Node) RemoveKey(ctx context.Context, key string) ([]KeyState, error) {
-	return n.RemoveKeyFrom(ctx, key, nil)
-}
-
-// RemoveKeyFrom is like [Node.RemoveKey], but only for this node and the named ones.
+// RemoveKeyFrom removes a key, given in base64 or by its fingerprint, from every live member. If one of them encrypts with it, or none has
+// it, the error is an [ErrUnchanged]. With names, it only concerns this node and those.
 func (n *Node) RemoveKeyFrom(ctx context.Context, key string, names []string) ([]KeyState, error) {
 	return n.change(ctx, opRemove, key, names, "the key %s is in use on %s: use another first",
 		func(s KeyState, fp string) bool { return len(s.Keys) == 0 || s.Keys[0] != fp })

@@ -530,11 +530,11 @@ func TestKeyRotation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c["a"].UseKey(ctx, fresh); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
+		if _, err := c["a"].UseKeyOn(ctx, fresh, nil); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 			t.Errorf("use of an unknown key: %v", err)
 		}
 		old := keyring.Fingerprint(testKey)
-		if _, err := c["a"].RemoveKey(ctx, old); err == nil || !strings.Contains(err.Error(), "use another first") {
+		if _, err := c["a"].RemoveKeyFrom(ctx, old, nil); err == nil || !strings.Contains(err.Error(), "use another first") {
 			t.Errorf("removal of the primary: %v", err)
 		}
 		// All nodes send messages to each other, and none is lost.
@@ -571,11 +571,11 @@ func TestKeyRotation(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		states, err := c["a"].AddKey(ctx, fresh)
+		states, err := c["a"].AddKeyTo(ctx, fresh, nil)
 		want(states, err, old, keyring.Fingerprint(b))
-		states, err = c["b"].UseKey(ctx, fresh)
+		states, err = c["b"].UseKeyOn(ctx, fresh, nil)
 		want(states, err, keyring.Fingerprint(b), old)
-		states, err = c["c"].RemoveKey(ctx, old)
+		states, err = c["c"].RemoveKeyFrom(ctx, old, nil)
 		want(states, err, keyring.Fingerprint(b))
 		states, err = c["a"].Keys(ctx)
 		want(states, err, keyring.Fingerprint(b))
@@ -597,12 +597,12 @@ func TestKeyRotation(t *testing.T) {
 		}
 		// If a node does not respond, the change is rejected.
 		third, _ := keyring.Generate()
-		states, err = c["a"].AddKey(ctx, third)
+		states, err = c["a"].AddKeyTo(ctx, third, nil)
 		want(states, err, keyring.Fingerprint(b), func() string { k, _ := keyring.Parse(third); return keyring.Fingerprint(k) }())
 		net.Split("c")
 		short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 		defer cancel()
-		states, err = c["a"].UseKey(short, third)
+		states, err = c["a"].UseKeyOn(short, third, nil)
 		if err == nil || !strings.Contains(err.Error(), "nothing was changed") || !strings.Contains(err.Error(), "node c") {
 			t.Errorf("use of a key while c is away: %v, %v", states, err)
 		}

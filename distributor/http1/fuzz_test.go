@@ -51,7 +51,7 @@ func FuzzRequest(f *testing.F) {
 		}
 		// The forwarded header is valid, has the same body, and contains no hop-by-hop fields.
 		out := append([]byte("GET / HTTP/1.1\r\n"), r.AppendFields(nil)...)
-		if !r.HasHost() {
+		if _, hasHost := r.Field("host", 0); !hasHost {
 			out = append(out, "Host: a\r\n"...)
 		}
 		if r.Framing == http1.Chunked {

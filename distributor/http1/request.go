@@ -102,9 +102,6 @@ func (h *Head) version(b []byte, i int) (int, error) {
 	return i + 1, nil
 }
 
-// HasHost reports whether there is a Host field.
-func (h *Head) HasHost() bool { return h.hosts > 0 }
-
 // Field returns the value of the n-th field (from 0) with this name. Upper and lower case are ignored.
 func (h *Head) Field(name string, n int) ([]byte, bool) {
 	for i := range h.Fields {

@@ -143,11 +143,6 @@ func (p *Proxy) Certificates() (out []CertificateStatus) {
 	return out
 }
 
-// HasCertificateFile reports whether an https listener has an unexpired certificate for the name from a file.
-func (p *Proxy) HasCertificateFile(listener, name string) bool {
-	return p.fileCovers(listener, name, rankExpiring)
-}
-
 // NeedsCertificate reports whether an https listener has no certificate for the name from a file, or only one that expires soon.
 func (p *Proxy) NeedsCertificate(listener, name string) bool {
 	return !p.fileCovers(listener, name, rankValid)

@@ -50,8 +50,9 @@ func TestChangedCertificatesAreReloaded(t *testing.T) {
 			t.Errorf("after %s: got %s, want %s", step.to, got, step.want)
 		}
 	}
-	if l := p.Certificates()[0].Listener; !p.HasCertificateFile(l, "new.example") || p.HasCertificateFile(l, "old.example") || p.HasCertificateFile("other", "new.example") {
-		t.Error("HasCertificateFile does not find the certificate")
+	covers := func(listener, name string) bool { return p.fileCovers(listener, name, rankExpiring) }
+	if l := p.Certificates()[0].Listener; !covers(l, "new.example") || covers(l, "old.example") || covers("other", "new.example") {
+		t.Error("fileCovers does not find the certificate")
 	}
 	list := p.Certificates()
 	if len(list) != 1 || !strings.Contains(list[0].Warning(time.Now()), "new.example ("+cert+") expires in 10 days, on ") {
