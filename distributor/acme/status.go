@@ -17,7 +17,7 @@ func (m *Manager) Status() []admin.Order {
 	out, now := []admin.Order{}, time.Now()
 	for id, w := range m.wants {
 		e, leaf := m.state[id], m.leaf(id, w.name)
-		s := admin.Order{Name: w.name, Error: e.Error, Ordering: m.busy[id] || e.By != m.o.Self && now.Sub(e.Ordering) < orderTimeout}
+		s := admin.Order{Name: w.name, Error: e.Error, Ordering: m.busy[id] || (e.By != m.o.Self && now.Sub(e.Ordering) < orderTimeout)}
 		s.Next = later(e.due(leaf, m.suggested(id, leaf), m.o.Self, nil, now), m.holds[w.from.Directory])
 		if leaf != nil {
 			s.Expires = leaf.NotAfter

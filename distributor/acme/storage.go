@@ -65,7 +65,9 @@ func (s State) prune(wanted []string, now time.Time) {
 // read merges the file into the state. If it returns an error, the file must not be replaced, because it may have valid keys. mu is held.
 func (m *Manager) read() error {
 	path := m.o.File
-	if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() && st.Mode()&0o022 == 0 && textfile.CheckSecret(path) != nil {
+	st, err := os.Stat(path)
+	isWriteProtected := err == nil && st.Mode().IsRegular() && st.Mode()&0o022 == 0
+	if isWriteProtected && textfile.CheckSecret(path) != nil {
 		if os.Chmod(path, 0o600) == nil { // as after a restore from a backup
 			m.o.Log.Warn("other users could read the stored private keys; the mode is now 0600", "path", path)
 		}

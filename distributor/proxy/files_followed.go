@@ -59,7 +59,7 @@ func follow[T any](all map[string]*followed[T], path string, parse func([]byte) 
 // reread reads the files again if they have changed, and reports whether there is new content.
 func (x *followed[T]) reread(log *slog.Logger) bool {
 	now := stampsOf(x.paths)
-	if slices.Equal(now, x.stamps) && x.failed == "" || slices.ContainsFunc(x.paths, textfile.BeingWritten) {
+	if (slices.Equal(now, x.stamps) && x.failed == "") || slices.ContainsFunc(x.paths, textfile.BeingWritten) {
 		return false
 	}
 	v, err := x.read()

@@ -51,7 +51,8 @@ func TestMembersOfPoolsComeFromTheCluster(t *testing.T) {
 		publish(web2, gossip.AgentRecord.Key(), gossip.Agent{Pool: "app", Address: a2, Weight: 1})
 		want("both announce themselves", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 1})
 
-		down := healthcheck.Shared{Services: map[string]map[string]healthcheck.SharedServer{"TCP 10.0.0.100:8080": {"10.0.0.11:8080": {State: "down"}, "10.0.0.12:8080": {State: "up"}}}}
+		down := healthcheck.Shared{Services: map[string]map[string]healthcheck.SharedServer{
+			"TCP 10.0.0.100:8080": {"10.0.0.11:8080": {State: "down"}, "10.0.0.12:8080": {State: "up"}}}}
 		publish(d1, healthRecord.Key(), down)
 		want("a director that is not active has checked", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 1})
 		publish(d1, gossip.DirectorRecord.Key(), gossip.Director{Active: []string{"default"}})

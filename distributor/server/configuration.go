@@ -40,7 +40,7 @@ type site struct {
 	*daemon.Process
 	own             *distconf.File
 	member          *member                             // nil: not in a cluster
-	shared          *distconf.File                      // configuration from the cluster's specification, if own has none; nil: not received yet
+	shared          *distconf.File                      // from the cluster's specification, if own has none; nil: not received yet
 	distribution    atomic.Pointer[gossip.Distribution] // the source of shared; never nil
 	rejected        string                              // why a newer specification was rejected
 	rejectedVersion string

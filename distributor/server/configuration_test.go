@@ -53,7 +53,8 @@ func TestConfigurationFromTheCluster(t *testing.T) {
 	})
 	publish := func(version, routes string) {
 		t.Helper()
-		current.Store(&gossip.Distribution{Version: version, Content: fmt.Sprintf("{listeners: [{address: 127.0.0.1, port: %s}], pools: [{name: app, port: %s}], %s}", port, back, routes)})
+		current.Store(&gossip.Distribution{Version: version,
+			Content: fmt.Sprintf("{listeners: [{address: 127.0.0.1, port: %s}], pools: [{name: app, port: %s}], %s}", port, back, routes)})
 		if err := gossip.DirectorRecord.Publish(d1, gossip.Director{Spec: gossip.Spec{Source: "replicated", Version: version}}); err != nil {
 			t.Fatal(err)
 		}

@@ -35,6 +35,7 @@ routes: [{path: /closed, answer: {status: 503}}, {path: /limited, pool: other, r
 			ask("http://" + at.String() + path)
 		}
 		v, err := c.Verdict(t.Context())
-		return err == nil && v.State == admin.Critical && len(v.Problems) == 1 && v.Problems[0].Server == bad
+		isCritical := err == nil && v.State == admin.Critical
+		return isCritical && len(v.Problems) == 1 && v.Problems[0].Server == bad
 	})
 }

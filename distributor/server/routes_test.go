@@ -92,7 +92,11 @@ func TestRoles(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(tc.route, " ")
 		err := as(tc.user).Do(t.Context(), method, path, tc.in, nil)
-		if e, refused := errors.AsType[*admin.Error](err); refused && e.Status != tc.status || !refused && (err != nil || tc.status != 200) {
+		asExpected := err == nil && tc.status == 200
+		if e, refused := errors.AsType[*admin.Error](err); refused {
+			asExpected = e.Status == tc.status
+		}
+		if !asExpected {
 			t.Errorf("%s %+v as %s: got %v, want %d", tc.route, tc.in, tc.user, err, tc.status)
 		}
 	}

@@ -38,7 +38,8 @@ type lostListener struct {
 }
 
 // step is like [listening.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
-func (t *listenerTracker) step(services []listening.Service, listeners []listening.Listener, own netip.Addr) (map[listening.Service]string, bool) {
+func (t *listenerTracker) step(services []listening.Service, listeners []listening.Listener,
+	own netip.Addr) (map[listening.Service]string, bool) {
 	now := time.Now()
 	down, changed := t.Step(services, listeners)
 	if changed {

@@ -78,7 +78,8 @@ func TestWatchLoad(t *testing.T) {
 			t.Error("those heartbeats have no load")
 		}
 		m.heartbeats.Store(false)
-		set(&agentconf.LoadConfig{Source: agentconf.LoadHTTP, URL: "http://127.0.0.1:1/", Interval: 2 * time.Second, Timeout: time.Second, Full: 1})
+		set(&agentconf.LoadConfig{Source: agentconf.LoadHTTP, URL: "http://127.0.0.1:1/",
+			Interval: 2 * time.Second, Timeout: time.Second, Full: 1})
 		in10s("it cannot be measured", 5, 0)
 		set(nil)
 		in10s("the file no longer has a source", 0, 0)

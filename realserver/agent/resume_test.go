@@ -80,7 +80,8 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		var net clustertest.Network
 		d1, _ := gossiptest.Join(t, &net, "d1", cluster.Director)
 		seed := d1.Address().String()
-		c := &agentconf.Config{Pool: "web", Learn: true, Address: netip.MustParseAddr("10.0.0.11"), Weight: 1, Device: agentconf.Loopback, CheckInterval: time.Second}
+		c := &agentconf.Config{Pool: "web", Learn: true, Address: netip.MustParseAddr("10.0.0.11"), Weight: 1,
+			Device: agentconf.Loopback, CheckInterval: time.Second}
 
 		before, stop := gossiptest.Join(t, &net, "r1", cluster.RealServer, seed)
 		(&member{log: slog.New(slog.DiscardHandler), node: before}).publish(c, realserver.Status{VIPs: []realserver.VIPStatus{{Address: vip, Bound: true, Phase: realserver.Silent}}})

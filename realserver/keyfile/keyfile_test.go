@@ -34,7 +34,8 @@ func memory(t *testing.T) string {
 
 func TestServerReadsWhatIsWritten(t *testing.T) {
 	dir := memory(t)
-	c := &agentconf.TicketsConfig{Format: tickets.Nginx, Path: dir + "/keys/site", Reload: []string{"/bin/sh", "-c", "test -e " + dir + "/up || { echo not running; exit 3; }; echo >> " + dir + "/reloads"}, Timeout: 20 * time.Second}
+	c := &agentconf.TicketsConfig{Format: tickets.Nginx, Path: dir + "/keys/site", Timeout: 20 * time.Second,
+		Reload: []string{"/bin/sh", "-c", "test -e " + dir + "/up || { echo not running; exit 3; }; echo >> " + dir + "/reloads"}}
 	w := New(c, dir+"/unread")
 	if !w.Missing() || w.Unread() {
 		t.Fatal("there is something before the first key")

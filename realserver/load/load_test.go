@@ -111,7 +111,8 @@ func TestScript(t *testing.T) {
 		{"echo no; exit 3", "the script failed with exit status 3: no"},
 		{"echo 1; sleep 60 & wait", "no answer within 300ms"},
 	} {
-		m := New(&agentconf.LoadConfig{Source: agentconf.LoadScript, Command: []string{"/bin/sh", "-c", c.script}, User: me.Username, Full: 50, Interval: time.Second, Timeout: 5 * time.Second})
+		m := New(&agentconf.LoadConfig{Source: agentconf.LoadScript, Command: []string{"/bin/sh", "-c", c.script}, User: me.Username,
+			Full: 50, Interval: time.Second, Timeout: 5 * time.Second})
 		if strings.Contains(c.script, "sleep") {
 			m.c.Timeout = 300 * time.Millisecond
 		}
@@ -124,7 +125,8 @@ func TestScript(t *testing.T) {
 			t.Errorf("%s: %s, want %s", c.script, got, c.want)
 		}
 	}
-	m := New(&agentconf.LoadConfig{Source: agentconf.LoadScript, Command: []string{"/nonexistent"}, User: "no-such-user", Full: 1, Timeout: time.Second})
+	m := New(&agentconf.LoadConfig{Source: agentconf.LoadScript, Command: []string{"/nonexistent"}, User: "no-such-user",
+		Full: 1, Timeout: time.Second})
 	if _, err := m.Measure(t.Context(), time.Now()); err == nil {
 		t.Error("an unknown user may run it")
 	}
@@ -157,7 +159,8 @@ func TestPage(t *testing.T) {
 		{"", "", 0, "no answer within 100ms"},
 	} {
 		answer, status = c.answer, c.status
-		m := New(&agentconf.LoadConfig{Source: agentconf.LoadHTTP, URL: srv.URL, Field: c.field, Full: 1, Interval: time.Second, Timeout: 100 * time.Millisecond})
+		m := New(&agentconf.LoadConfig{Source: agentconf.LoadHTTP, URL: srv.URL, Field: c.field, Full: 1,
+			Interval: time.Second, Timeout: 100 * time.Millisecond})
 		n, err := m.Measure(context.Background(), time.Now())
 		m.Close()
 		got := fmt.Sprint(n)

@@ -37,12 +37,12 @@ func run(w io.Writer, oldTree, newTree fs.FS, dirs []string) error {
 	if err := errors.Join(oldErr, currentErr); err != nil {
 		return err
 	}
-	promised := old.objects(func(dir string) bool { return slices.Contains(dirs, dir) })
-	if len(promised) == 0 {
+	released := old.objects(func(dir string) bool { return slices.Contains(dirs, dir) })
+	if len(released) == 0 {
 		return fmt.Errorf("the old tree has no JSON fields in %s", strings.Join(dirs, ", "))
 	}
 	offered := current.objects(func(string) bool { return true })
-	for _, o := range promised {
+	for _, o := range released {
 		if lost := o.lostIn(offered); len(lost) > 0 {
 			if _, err := fmt.Fprintf(w, "removed: field of %s.%s: %s\n", o.dir, o.name, strings.Join(lost, ", ")); err != nil {
 				return err

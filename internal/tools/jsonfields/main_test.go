@@ -6,7 +6,7 @@ import (
 	"testing/fstest"
 )
 
-// source returns a tree with a file in each directory. Single quotes stand for backquotes.
+// source returns a tree with a file in each directory. Single quotes represent backquotes.
 func source(dirs map[string]string) fstest.MapFS {
 	files := make(fstest.MapFS)
 	for dir, text := range dirs {
