@@ -47,8 +47,8 @@ func (s *Set) Read() Reading {
 	out := Reading{Refused: map[string]uint64{}}
 	routes, pools, listeners := map[string]int{}, map[string]int{}, map[string]int{}
 	for _, l := range s.loops {
-		for i := range allReasons {
-			out.Refused[i.String()] += l.refused(i).n.Load()
+		for i := range reasons {
+			out.Refused[i.String()] += l.Refused[i].n.Load()
 		}
 		for _, x := range []struct {
 			to   *uint64
@@ -227,7 +227,7 @@ func (s *Set) Collect(ch chan<- prometheus.Metric) {
 			}
 		}
 	}
-	for i := range allReasons {
+	for i := range reasons {
 		count(descRefused, r.Refused[i.String()], i.String())
 	}
 	for _, l := range r.Listeners {

@@ -23,37 +23,32 @@ func (c *Counter) Load() uint64 { return c.n.Load() }
 type Reason uint8
 
 const (
-	BadRequest    Reason = iota // 400: not HTTP, or ambiguous HTTP
-	TooLarge                    // 431
-	SlowClient                  // 408
-	NoRoute                     // 404
-	BadHost                     // 400
-	HostMismatch                // 400
-	BadTarget                   // 400
-	AmbiguousPath               // 400
-	NoServer                    // 503: the pool has no server that may be used
-	QueueFull                   // 503
-	QueueTimeout                // 503
-	Unreachable                 // 502
-	BrokenOff                   // 502: the server closed the connection before its response was complete
-	BadResponse                 // 502
-	SlowServer                  // 504
-	SlowReader                  // the client did not read the response
-	Silent                      // the client connected but sent nothing
+	BadRequest      Reason = iota // 400: not HTTP, or ambiguous HTTP
+	TooLarge                      // 431
+	SlowClient                    // 408
+	NoRoute                       // 404
+	BadHost                       // 400
+	HostMismatch                  // 400
+	BadTarget                     // 400
+	AmbiguousPath                 // 400
+	NoServer                      // 503: the pool has no server that may be used
+	QueueFull                     // 503
+	QueueTimeout                  // 503
+	Unreachable                   // 502
+	BrokenOff                     // 502: the server closed the connection before its response was complete
+	BadResponse                   // 502
+	SlowServer                    // 504
+	SlowReader                    // the client did not read the response
+	Silent                        // the client connected but sent nothing
+	Unauthorized                  // 401, or the response of an authentication service
+	AuthBusy                      // 503: too many passwords are being checked
+	AuthFailed                    // 502, 503 or 504: the authentication service failed
+	RateLimit                     // 429
+	ConnectionLimit               // 429, or the connection was closed
+	MemoryLimit                   // the connection or stream was closed, because the buffers of the event loop are full
+	RoutingBusy                   // 503: too many requests wait for slow regular expressions
+	RepliesLost                   // the client has not acknowledged the direct replies of its server
 	reasons
-)
-
-// Reasons that were added later. They are not in [Loop.Refused], because the type of this field is released.
-const (
-	Unauthorized    Reason = reasons + iota // 401, or the response of an authentication service
-	AuthBusy                                // 503: too many passwords are being checked
-	AuthFailed                              // 502, 503 or 504: the authentication service failed
-	RateLimit                               // 429
-	ConnectionLimit                         // 429, or the connection was closed
-	MemoryLimit                             // the connection or stream was closed, because the buffers of the event loop are full
-	RoutingBusy                             // 503: too many requests wait for slow regular expressions
-	RepliesLost                             // the client has not acknowledged the direct replies of its server
-	allReasons
 )
 
 // OfRoute returns the reason for a refusal by route.Table.Match.
@@ -85,21 +80,12 @@ type Loop struct {
 
 	ClientConnections, ServerConnections, Buffered Gauge // see [Usage]
 
-	laterReasons [allReasons - reasons]Counter // see [Loop.Refuse]
-
 	site atomic.Pointer[Site]
 	_    [64]byte // padding: no other data shares the last cache line
 }
 
 // Refuse counts a rejected request.
-func (l *Loop) Refuse(why Reason) { l.refused(why).Add(1) }
-
-func (l *Loop) refused(why Reason) *Counter {
-	if why < reasons {
-		return &l.Refused[why]
-	}
-	return &l.laterReasons[why-reasons]
-}
+func (l *Loop) Refuse(why Reason) { l.Refused[why].Add(1) }
 
 // Site has the counters for the listeners, routes and pools of a configuration, with the same indexes.
 type Site struct {
