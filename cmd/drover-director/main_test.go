@@ -10,8 +10,8 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/controller/server/configcheck"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
-	"github.com/drover-lb/drover/internal/testutil/readmetest"
 )
 
 // The test binary acts as drover-director when a test starts it under that name.
@@ -36,13 +36,13 @@ func files(t *testing.T, kind string) []string {
 func TestReadme(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "director.yaml")
 	clustertest.WriteKey(t, filepath.Join(filepath.Dir(path), "cluster.key"))
-	for _, text := range readmetest.Files(t, "/etc/drover/director.yaml", 2) {
+	for _, text := range doccode.ConfigurationFiles(t, "/etc/drover/director.yaml", 2) {
 		filetest.Write(t, path, text)
 		if _, warnings, err := configcheck.Describe(path); err != nil || len(warnings) > 0 {
 			t.Errorf("%v %v\n%s", err, warnings, text)
 		}
 	}
-	for _, text := range readmetest.Files(t, "site.yaml", 1) {
+	for _, text := range doccode.ConfigurationFiles(t, "site.yaml", 1) {
 		if f, err := spec.ParseSpec("site.yaml", []byte(text)); err != nil || len(f.Warnings) > 0 {
 			t.Errorf("%v %v\n%s", err, f.Warnings, text)
 		}

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/internal/testutil/doccode"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
-	"github.com/drover-lb/drover/internal/testutil/readmetest"
 	"github.com/drover-lb/drover/realserver/agent/configcheck"
 )
 
@@ -24,7 +24,7 @@ func init() {
 func TestReadme(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "realserver.yaml")
 	clustertest.WriteKey(t, filepath.Join(filepath.Dir(path), "cluster.key"))
-	for _, text := range readmetest.Files(t, "/etc/drover/realserver.yaml", 1) {
+	for _, text := range doccode.ConfigurationFiles(t, "/etc/drover/realserver.yaml", 1) {
 		filetest.Write(t, path, text)
 		if _, err := configcheck.Load(path); err != nil {
 			t.Errorf("%v\n%s", err, text)
