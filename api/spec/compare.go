@@ -207,3 +207,19 @@ func reordered(a, b []string) bool {
 	inB, _ := partition(b, a)
 	return !slices.Equal(inA, inB)
 }
+
+// settings returns the lines of s in a file, with the table settings of the service same.
+func (s *Service) settings(same *Service) (lines []string) {
+	x := *s
+	x.Service, x.RealServers = same.Service, nil
+	for line := range bytes.Lines(x.Format()) {
+		switch text := strings.TrimSpace(string(line)); {
+		case text == "checks:":
+		case strings.HasPrefix(text, "- {"):
+			lines = append(lines, "check: "+text[len("- "):])
+		default:
+			lines = append(lines, strings.TrimPrefix(text, "- "))
+		}
+	}
+	return lines
+}

@@ -28,7 +28,8 @@ func (p *SourceParser) Parse(name string, content []byte, within *Source) (*File
 	return f, err
 }
 
-// resetComment gives the services with on_fail: weight_0 the value remove_if_lost. Unlike that value, directors of release 0.8 accept it.
+// resetComment gives the services with on_fail: weight_0 the value remove_if_lost. Stored sources have it.
+// Remnant of 0.10: its drover-kubernetes writes this comment instead of the value.
 const resetComment = "# drover-weight-0: remove_if_lost\n"
 
 func hasLeadingComment(content []byte, comment string) bool {

@@ -23,7 +23,7 @@ func TestTimeouts(t *testing.T) {
 	if err != nil || none.Spec.Equal(&f.Spec) || none.Spec.Hash() == f.Spec.Hash() || strings.Contains(string(none.Format()), "timeouts") {
 		t.Errorf("without: %s, %v", none.Format(), err)
 	}
-	if got := strings.Join(DiffSettings(&none.Spec, &f.Spec), "\n"); got != "+ timeouts: {tcp: 1h, udp: 30s}" {
+	if got := strings.Join(Compare(&none.Spec, &f.Spec), "\n"); got != "+ timeouts: {tcp: 1h, udp: 30s}" {
 		t.Error(got)
 	}
 	for text, want := range map[string]string{

@@ -127,7 +127,7 @@ type Plan struct {
 	Ops []Op
 	// Strangers are the unmanaged services: they are in the kernel's table but not in the specification, and are not changed.
 	Strangers []ipvs.Key
-	// Beside lists changes outside the table, see [spec.DiffSettings]. Diff does not set it.
+	// Beside lists changes outside the table, see [spec.Compare]. Diff does not set it.
 	Beside []string
 }
 

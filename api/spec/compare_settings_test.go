@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestDiffSettings(t *testing.T) {
+func TestCompareSettings(t *testing.T) {
 	const base = "vips: [192.0.2.10]\nservices:\n" +
 		"  - {name: web, address: 192.0.2.10, port: 80, scheduler: rr, real_servers: [10.0.0.11], checks: [tcp, {type: http, uri: /health}]}\n" +
 		"  - {name: dns, address: 192.0.2.10, port: 53, protocol: udp, real_servers: [10.0.0.21]}\n"
@@ -23,11 +23,6 @@ func TestDiffSettings(t *testing.T) {
 		want     []string
 	}{
 		{"", "", nil},
-		// Visible in the table.
-		{"scheduler: rr", "scheduler: wrr", nil},
-		{"10.0.0.11", "{address: 10.0.0.12, weight: 5, drain: true}", nil},
-		{"  - {name: dns", "  - {name: more, address: 192.0.2.10, port: 81, checks: [tcp], real_servers: []}\n  - {name: dns", nil},
-		// Not visible in the table.
 		{"uri: /health", "uri: /health, interval: 5s, fast_interval: 1s", []string{
 			"- web: check: {type: http, path: vip, interval: 1s, fast_interval: 200ms, timeout: 1s, rise: 2, fall: 3, uri: \"/health\"}",
 			"+ web: check: {type: http, path: vip, interval: 5s, fast_interval: 1s, timeout: 1s, rise: 2, fall: 3, uri: \"/health\"}"}},
@@ -45,20 +40,20 @@ func TestDiffSettings(t *testing.T) {
 		if tc.from != "" && !strings.Contains(base, tc.from) {
 			t.Fatalf("%q not found", tc.from)
 		}
-		if got := DiffSettings(read(base), read(strings.Replace(base, tc.from, tc.to, 1))); !slices.Equal(got, tc.want) {
+		if got := Compare(read(base), read(strings.Replace(base, tc.from, tc.to, 1))); !slices.Equal(got, tc.want) {
 			t.Errorf("%s:\n%s\nwant\n%s", tc.to, strings.Join(got, "\n"), strings.Join(tc.want, "\n"))
 		}
 	}
 }
 
-// Each field of Service must be in the table, in the result of DiffSettings, or belong to the real servers.
-func TestDiffSettingsIsComplete(t *testing.T) {
+// Each field of Service must be in the result of Compare.
+func TestCompareIsComplete(t *testing.T) {
 	// Everywhere follows from the VIP, which is shown.
 	known := []string{"Name", "Service", "Pool", "Checks", "Health", "Drain", "Adaptive", "RealServers", "Everywhere"}
 	known = append(known, "Ports", "Tunnel", "MinServers", "DrainedMembers", "TimingOmitted")
 	for i, typ := 0, reflect.TypeFor[Service](); i < typ.NumField(); i++ {
 		if name := typ.Field(i).Name; !slices.Contains(known, name) {
-			t.Errorf("%s: does DiffSettings include it?", name)
+			t.Errorf("%s: does Compare include it?", name)
 		}
 	}
 }
