@@ -12,7 +12,7 @@ func TestManualListsAllFindings(t *testing.T) {
 	const page, head = "../../docs/reference/problems.md", "| finding | on | problem | `--fix` |\n|---|---|---|---|\n"
 	var want strings.Builder
 	names := map[Role]string{Director: "director", RealServer: "real server", Distributor: "distributor"}
-	for _, k := range Kinds() {
+	for _, k := range kinds {
 		on := "all"
 		if len(k.On) < len(Roles()) {
 			var list []string

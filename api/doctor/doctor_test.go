@@ -425,7 +425,7 @@ func TestFaults(t *testing.T) {
 			t.Errorf("found:\n%s\nwant:\n%s", strings.Join(got, "\n"), x.want)
 		}
 	}
-	for _, k := range Kinds() {
+	for _, k := range kinds {
 		if !covered[k.ID] {
 			t.Errorf("no row has a fault of kind %s", k.ID)
 		}

@@ -70,10 +70,7 @@ const (
 	traced                 // like watched, for checks that trace packets through the firewall; see firewallInputs and tracedAddresses
 )
 
-// Kinds returns all kinds of findings in the order of the output, in which causes precede their consequences.
-func Kinds() []Kind { return slices.Clone(kinds) }
-
-// Examine returns the problems of a host, in the order of Kinds. It takes all roles of the host into account, even if only some are
+// Examine returns the problems of a host, in the order of kinds. It takes all roles of the host into account, even if only some are
 // reported.
 func Examine(f *Facts) []Finding {
 	out := examine(f, Roles())

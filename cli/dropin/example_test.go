@@ -9,12 +9,12 @@ import (
 
 func ExampleParse() {
 	c, err := dropin.Parse([]string{"ipvsadm", "-amt", "192.0.2.10:80", "-r=10.0.0.11:8080"}, &dropin.System{})
-	fmt.Println(c.Action, err)
+	fmt.Println(c.Action == dropin.AddServer, err)
 	fmt.Println(c.Change)
 	_, err = dropin.Parse([]string{"ipvsadm", "-L", "--stats", "-s", "rr"}, &dropin.System{})
 	fmt.Println(err)
 	// Output:
-	// --add-server <nil>
+	// true <nil>
 	// add server 10.0.0.11:8080 to TCP 192.0.2.10:80
 	// Illegal 'scheduler' option with the 'list' command
 }

@@ -170,7 +170,7 @@ func TestGeneratedLinesVary(t *testing.T) {
 		case Clear, Restore: // fixed test cases cover these
 		default:
 			if understood[a] < 20 {
-				t.Errorf("%s was understood %d times", a, understood[a])
+				t.Errorf("action %d was understood %d times", a, understood[a])
 			}
 			total += understood[a]
 		}

@@ -1,7 +1,6 @@
 package dropin
 
 import (
-	"fmt"
 	"net/netip"
 	"strings"
 	"time"
@@ -31,16 +30,6 @@ const (
 	Help
 	Version
 )
-
-// String returns the long option of the command.
-func (a Action) String() string {
-	for i := range words {
-		if words[i].action == a {
-			return "--" + words[i].long
-		}
-	}
-	return fmt.Sprintf("action(%d)", uint8(a))
-}
 
 // Listing selects what a [List] prints.
 type Listing uint8

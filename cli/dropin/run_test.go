@@ -54,7 +54,7 @@ func TestMessages(t *testing.T) {
 		{Clear, errors.New("no answer"), "no answer"},
 	} {
 		if have := message(x.a, x.err); have != x.want {
-			t.Errorf("%s, %v: %q, want %q", x.a, x.err, have, x.want)
+			t.Errorf("action %d, %v: %q, want %q", x.a, x.err, have, x.want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // server is a server line with the options in force, including the ones from default-server. A flag has the value "on".
@@ -110,7 +111,7 @@ func serverAddress(s string, listenerPort int) (string, error) {
 	}
 	switch family = strings.TrimPrefix(family, "stream+"); {
 	case strings.HasPrefix(rest, "/") && (family == "" || family == "unix"):
-		return proxymodel.SocketPrefix + rest, nil
+		return distconf.SocketPrefix + rest, nil
 	case !slices.Contains([]string{"", "ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family):
 		return "", errors.New("a distributor connects over TCP, or to the absolute path of a Unix socket")
 	}

@@ -33,7 +33,7 @@ func Read(path string, o Options) (*importer.Result, error) {
 		return nil, err
 	}
 	r := reader{id: o.ID, params: map[string]string{"_PWD": filepath.Dir(abs), "_INSTANCE": o.ID}}
-	if err := r.file(path, Place{}, 0); err != nil {
+	if err := r.file(path, importer.Place{}, 0); err != nil {
 		return nil, err
 	}
 	c := converter{options: o, groups: make(map[string]*Node), scripts: make(map[string]*Node)}

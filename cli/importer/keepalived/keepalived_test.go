@@ -32,7 +32,7 @@ func statements(t *testing.T, id string, list ...string) (string, error) {
 	t.Helper()
 	path := files(t, list...)
 	r := reader{id: id, params: map[string]string{"_PWD": "/etc/keepalived"}}
-	if err := r.file(path, Place{}, 0); err != nil {
+	if err := r.file(path, importer.Place{}, 0); err != nil {
 		return "", err
 	}
 	nodes := r.out.end()

@@ -31,13 +31,13 @@ type reader struct {
 
 // Error is a syntax error in the source.
 type Error struct {
-	At   Place
+	At   importer.Place
 	Text string
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s: %s", e.At, e.Text) }
 
-func (r *reader) file(path string, from Place, depth int) error {
+func (r *reader) file(path string, from importer.Place, depth int) error {
 	open := os.Open // the file of the command line may be a pipe
 	if depth > 0 {
 		open = textfile.Open
@@ -56,7 +56,7 @@ func (r *reader) file(path string, from Place, depth int) error {
 	}
 	lines := source.Lines
 	for i := 0; i < len(lines); i++ {
-		at := Place{File: path, Line: i + 1}
+		at := importer.Place{File: path, Line: i + 1}
 		line, more := decomment(lines[i])
 		for more && i+1 < len(lines) { // continued lines keep their line breaks, as each part is processed as a separate line later
 			i++
@@ -116,7 +116,7 @@ func include(line string) (string, bool) {
 	return "", false
 }
 
-func (r *reader) include(pattern, line string, at Place, depth int) error {
+func (r *reader) include(pattern, line string, at importer.Place, depth int) error {
 	node := &Node{At: at, Words: strings.Fields(line)}
 	var files []string
 	for _, p := range braces(pattern) {
@@ -179,7 +179,7 @@ func braces(s string) []string {
 }
 
 // line handles one line without its comment: conditions, definitions, sequences and parameters, in keepalived's order.
-func (r *reader) line(s string, at Place, depth int) error {
+func (r *reader) line(s string, at importer.Place, depth int) error {
 	if r.count++; r.count > maxStatements {
 		return &Error{at, fmt.Sprintf("definitions and sequences produce more than %d lines", maxStatements)}
 	}
@@ -228,7 +228,7 @@ func (r *reader) line(s string, at Place, depth int) error {
 }
 
 // directive handles a line whose parameters have been substituted.
-func (r *reader) directive(s string, at Place, depth int) error {
+func (r *reader) directive(s string, at importer.Place, depth int) error {
 	if pattern, ok := include(s); ok {
 		return r.include(pattern, s, at, depth)
 	}
@@ -297,7 +297,7 @@ func (r *reader) substitute(s string) (string, bool) {
 }
 
 // repeat handles ~SEQ(VAR, START, STEP, END) and ~LST(VAR, VALUE...) before the rest of a line.
-func (r *reader) repeat(s string, at Place, depth int) error {
+func (r *reader) repeat(s string, at importer.Place, depth int) error {
 	open, end := strings.IndexByte(s, '('), strings.IndexByte(s, ')')
 	if open < 0 || end < open {
 		return &Error{at, fmt.Sprintf("%s has no parentheses", s[:4])}
@@ -332,7 +332,7 @@ func (r *reader) repeat(s string, at Place, depth int) error {
 }
 
 // resolved substitutes all parameters in s.
-func (r *reader) resolved(s string, at Place) (string, error) {
+func (r *reader) resolved(s string, at importer.Place) (string, error) {
 	for range maxDepth {
 		next, changed := r.substitute(s)
 		if !changed {

@@ -8,12 +8,9 @@ import (
 	"github.com/drover-lb/drover/cli/importer"
 )
 
-// Place is a line of a source file.
-type Place = importer.Place
-
 // Node is a directive with the directives of its block.
 type Node struct {
-	At       Place
+	At       importer.Place
 	Words    []string
 	Block    []*Node
 	HasBlock bool
@@ -95,7 +92,7 @@ type builder struct {
 	extra []*Node // each } that ends no block
 }
 
-func (b *builder) add(line string, at Place) error {
+func (b *builder) add(line string, at importer.Place) error {
 	for _, part := range split(line) {
 		switch part {
 		case "{":

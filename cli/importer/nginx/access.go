@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
 	"github.com/drover-lb/drover/distributor/passwords"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/textfile"
 )
 
@@ -109,7 +110,7 @@ func (s *server) matchesClients(list []*directive) proxymodel.Cond {
 			return proxymodel.Always
 		case err == nil:
 			networks = append(networks, proxymodel.Network(p))
-		case d.arg(0) != proxymodel.SocketPrefix:
+		case d.arg(0) != distconf.SocketPrefix:
 			unknown = proxymodel.Unknown(d.st, errors.New("not an address or a network"))
 		}
 	}

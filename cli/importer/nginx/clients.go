@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 var (
@@ -39,7 +40,7 @@ func (s *server) realIP(defaultHeader string) (out realIP) {
 	for _, d := range from {
 		if p, err := proxymodel.ParseNetwork(d.arg(0)); err == nil {
 			out.networks += p.String() + " "
-		} else if d.arg(0) != proxymodel.SocketPrefix {
+		} else if d.arg(0) != distconf.SocketPrefix {
 			return realIP{header: unknownProxies, networks: "0.0.0.0/0 ::/0", by: d}
 		}
 	}

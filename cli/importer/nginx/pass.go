@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // target is the argument of proxy_pass or grpc_pass.
@@ -32,9 +33,9 @@ func (l *leaf) target(d *directive) (target, error) {
 		scheme, rest = "grpc", text
 	}
 	to.scheme, to.host = strings.ToLower(scheme), rest
-	if path, ok := strings.CutPrefix(rest, proxymodel.SocketPrefix); ok { // the first colon ends the path of the socket
+	if path, ok := strings.CutPrefix(rest, distconf.SocketPrefix); ok { // the first colon ends the path of the socket
 		path, to.uri, _ = strings.Cut(path, ":")
-		to.host = proxymodel.SocketPrefix + path
+		to.host = distconf.SocketPrefix + path
 	} else if i := strings.IndexAny(rest, "/?$"); i >= 0 {
 		to.host, to.uri = rest[:i], rest[i:]
 	}
@@ -49,7 +50,7 @@ func (l *leaf) target(d *directive) (target, error) {
 
 // hostField returns the Host field that nginx sends unless proxy_set_header changes it.
 func (to target) hostField() string {
-	if strings.HasPrefix(to.host, proxymodel.SocketPrefix) {
+	if strings.HasPrefix(to.host, distconf.SocketPrefix) {
 		return "localhost"
 	}
 	return strings.TrimSuffix(to.host, ":"+defaultPorts[to.scheme])
@@ -189,7 +190,7 @@ func (l *leaf) locationRules(a *proxymodel.Action, to target) {
 // gets the client's host and path, as the distributor then handles its own address by default.
 func (l *leaf) defaultLocationRule(a *proxymodel.Action, to target) []proxymodel.Replacement {
 	ownHost := slices.Contains(a.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: "Host", Value: to.hostField()})
-	if strings.Contains(to.arg(0), "$") || strings.HasPrefix(to.host, proxymodel.SocketPrefix) || to.uri == "" && !ownHost {
+	if strings.Contains(to.arg(0), "$") || strings.HasPrefix(to.host, distconf.SocketPrefix) || to.uri == "" && !ownHost {
 		return nil
 	}
 	path := "/"
@@ -235,8 +236,8 @@ func (l *leaf) compression() *proxymodel.Compression {
 
 // withPort returns the address of a real server with the default port.
 func withPort(address, port string) (string, error) {
-	if strings.HasPrefix(address, proxymodel.SocketPrefix) {
-		if !strings.HasPrefix(address, proxymodel.SocketPrefix+"/") {
+	if strings.HasPrefix(address, distconf.SocketPrefix) {
+		if !strings.HasPrefix(address, distconf.SocketPrefix+"/") {
 			return "", errors.New("write the absolute path of the Unix socket")
 		}
 		return address, nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/conf/prefixtree"
 )
 
@@ -98,7 +99,7 @@ func (t *translator) listenAddresses(d *directive) (addresses []string, port int
 	case slices.Contains(d.args, "quic") || slices.Contains(d.args, "http3"):
 		d.st.Omit(omitted["http3"])
 		return nil, 0, false
-	case slices.Contains(d.args, "udp") || strings.HasPrefix(s, proxymodel.SocketPrefix):
+	case slices.Contains(d.args, "udp") || strings.HasPrefix(s, distconf.SocketPrefix):
 		cause := proxymodel.Cause{By: d.st, Err: errors.New("a distributor listens only on TCP ports; directors balance UDP")}
 		t.site.Closures = append(t.site.Closures, proxymodel.Closure{Subject: d.summary(), Effect: "now has no listener", Causes: []proxymodel.Cause{cause}})
 		return nil, 0, false

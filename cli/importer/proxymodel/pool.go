@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // Pool is a group of real servers.
@@ -92,7 +93,7 @@ type Server struct {
 // HasName reports whether the address has a host name.
 func (s Server) HasName() bool {
 	_, err := netip.ParseAddrPort(s.Address)
-	return err != nil && !strings.HasPrefix(s.Address, SocketPrefix)
+	return err != nil && !strings.HasPrefix(s.Address, distconf.SocketPrefix)
 }
 
 // key returns the same text for all spellings of the address.

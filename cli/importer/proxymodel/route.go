@@ -104,13 +104,6 @@ func (r Rule) route() route {
 	return out
 }
 
-// Keys returns the settings of an action that have no field in the released form of a rule.
-func (a *Action) Keys() []Pair {
-	r := Rule{Action: a}.route()
-	r.Changes, r.Pool, r.Redirect, r.Answer = Changes{}, "", nil, nil
-	return Pairs(r)
-}
-
 func (p Path) querySuffix() (out string) {
 	if p.Query != "" {
 		out = "?" + p.Query

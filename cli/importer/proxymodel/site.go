@@ -7,11 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cli/importer"
-	"github.com/drover-lb/drover/internal/conf/distconf"
 )
-
-// SocketPrefix precedes the path of a Unix socket in a distributor's file.
-const SocketPrefix = distconf.SocketPrefix
 
 // Site is the configuration of a distributor, with the origin of each part. Fields with a yaml tag are keys of its file.
 type Site struct {
