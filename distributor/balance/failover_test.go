@@ -15,8 +15,8 @@ func poolFrom(t *testing.T, text string) *Pool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f = f.WithAddresses(func(host string) ([]netip.Addr, string) {
-		n := host[len(host)-1:]
+	f = f.WithServerAddresses(func(_ *distconf.Pool, s *distconf.NamedServer) ([]netip.Addr, string) {
+		n := s.Host[len(s.Host)-1:]
 		return []netip.Addr{netip.MustParseAddr("10.1.0." + n), netip.MustParseAddr("fd00::" + n)}, ""
 	})
 	return New(&f.Pools[0], nil)

@@ -24,7 +24,7 @@ func resolvedPool(t *testing.T, others string, addresses ...netip.Addr) (*distco
 	if err != nil {
 		t.Fatal(err)
 	}
-	f = f.WithAddresses(func(string) ([]netip.Addr, string) { return addresses, "" })
+	f = f.WithServerAddresses(func(*distconf.Pool, *distconf.NamedServer) ([]netip.Addr, string) { return addresses, "" })
 	return f, []admin.BalanceStatus{balance.New(&f.Pools[0], nil).Status(0)}
 }
 

@@ -34,7 +34,6 @@ type Settings struct {
 	Mirror            string        `yaml:"mirror"`
 	Timeout           time.Duration `yaml:"timeout"`
 	Timeouts          RouteTimeouts `yaml:"timeouts"`
-	More              []Pair        `yaml:",raw"`
 
 	Pool     string
 	Redirect *Redirect

@@ -46,7 +46,7 @@ func (f testFile) parse() (*distconf.File, error) {
 }
 
 func checkPool(p *Pool) error {
-	if len(p.Servers)+len(p.More) == 0 {
+	if len(p.Servers) == 0 {
 		return errors.New("the pool has no real server")
 	}
 	_, err := testFile{[]listener{testListener}, []*Pool{p}, []route{{Pool: p.Name}}}.parse()

@@ -45,7 +45,6 @@ type PoolSettings struct {
 	Backups          string        `yaml:"backups"`
 	Checks           []Check       `yaml:"checks"`
 	Servers          []Server      `yaml:"real_servers"`
-	More             []Pair        `yaml:",raw"`
 }
 
 // ServerTLS are the TLS settings of connections to real servers.

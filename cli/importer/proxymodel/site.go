@@ -46,7 +46,6 @@ type Globals struct {
 			Format string `yaml:"format"`
 		} `yaml:"access_log"`
 	} `yaml:"distributor"`
-	More []Pair `yaml:",raw"`
 }
 
 // Protocols of listeners.
@@ -83,7 +82,6 @@ type ListenerSettings struct {
 	MaxPerClient     int           `yaml:"max_connections_per_client"`
 	HeaderLimit      HeaderLimit   `yaml:"header_limit"`
 	MaxConnectionAge time.Duration `yaml:"max_connection_age"`
-	More             []Pair        `yaml:",raw"`
 }
 
 // Certificate names the files of a certificate chain and its key.

@@ -34,7 +34,6 @@ type node struct {
 //
 //	short  the field replaces the mapping if no other is set
 //	one    a list with one item is written as that item
-//	raw    the field is a list of pairs
 func encode(v any) node {
 	switch x := v.(type) {
 	case string:
@@ -79,10 +78,6 @@ func mapping(r reflect.Value) (out node, short string) {
 			inner, _ := mapping(v)
 			out.keys, out.items = append(out.keys, inner.keys...), append(out.items, inner.items...)
 		case key == "" && !tagged, v.IsZero(), v.Kind() == reflect.Slice && v.Len() == 0:
-		case option == "raw":
-			for _, p := range slices.DeleteFunc(slices.Clone(v.Interface().([]Pair)), func(p Pair) bool { return p.Value == "" }) {
-				out.add(p.Key, node{scalar: p.Value})
-			}
 		case option == "one" && v.Len() == 1:
 			out.add(key, encode(v.Index(0).Interface()))
 		default:

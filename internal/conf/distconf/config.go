@@ -121,7 +121,7 @@ type Certificate struct{ Cert, Key string }
 type Pool struct {
 	Name    string
 	Servers []Server
-	Names   []NamedServer // servers with host names; [File.WithAddresses] adds their addresses to Servers
+	Names   []NamedServer // servers with host names; [File.WithServerAddresses] adds their addresses to Servers
 	Balance Balance
 	// Unresolved maps the names without addresses to the reason.
 	Unresolved map[string]string

@@ -159,7 +159,7 @@ func TestServersByName(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 	known := map[string][]netip.Addr{"app.example": {netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")}, "db.example": {netip.MustParseAddr("10.0.0.4"), netip.MustParseAddr("10.0.0.5")}}
-	p := f.WithAddresses(func(host string) ([]netip.Addr, string) { return known[host], "no such host" }).Pools[0]
+	p := f.WithServerAddresses(func(_ *Pool, n *NamedServer) ([]netip.Addr, string) { return known[n.Host], "no such host" }).Pools[0]
 	var got []string
 	for _, s := range p.Servers {
 		got = append(got, fmt.Sprint(s.Name, " ", s.Address, " ", s.Weight))

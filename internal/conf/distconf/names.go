@@ -49,13 +49,8 @@ func (f *File) ServerNames() (out []string) {
 	return slices.Compact(out)
 }
 
-// WithAddresses returns f with the addresses of all host names added to the real servers. Names without addresses are added to Unresolved,
-// with the reason that of returns.
-func (f *File) WithAddresses(of func(host string) (addresses []netip.Addr, why string)) *File {
-	return f.WithServerAddresses(func(_ *Pool, n *NamedServer) ([]netip.Addr, string) { return of(n.Host) })
-}
-
-// WithServerAddresses is like [File.WithAddresses], but a name can have other addresses in each pool and for each port.
+// WithServerAddresses returns f with the addresses of all host names added to the real servers. A name can have other addresses in each
+// pool and for each port. Names without addresses are added to Unresolved, with the reason that of returns.
 func (f *File) WithServerAddresses(of func(*Pool, *NamedServer) (addresses []netip.Addr, why string)) *File {
 	out := *f
 	out.Pools = slices.Clone(f.Pools)
