@@ -32,7 +32,7 @@ func TestCompareSettings(t *testing.T) {
 		{"rr, real", "rr, health: {slow_start: 30s, sorry_server: 10.0.0.99}, real", []string{"+ web: health: {slow_start: 30s, sorry_server: 10.0.0.99, panic_threshold: 100}"}},
 		{"rr, real", "rr, drain: {deadline: 5m}, pool: x, real", []string{"+ web: pool: x", "+ web: drain: {deadline: 5m}"}},
 		{"rr, real", "rr, pool: x, drained_members: [{name: a}], real",
-			[]string{"+ web: pool: x", "+ web: drained_members: [{name: a, drain: true}]"}},
+			[]string{"+ web: pool: x", "+ web: real server: {name: a, drain: true}"}},
 		{"name: dns", "name: names", []string{"- names: name: dns", "+ names: name: names"}},
 		{"[192.0.2.10]", "[192.0.2.10, 192.0.2.11]", []string{"+ vip: 192.0.2.11"}},
 		{"[192.0.2.10]", "[192.0.2.10/24]", []string{"- vip: 192.0.2.10", "+ vip: 192.0.2.10/24"}},
