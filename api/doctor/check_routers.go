@@ -24,7 +24,7 @@ type Session struct {
 	Address netip.Addr `json:"address"`
 	State   string     `json:"state"`
 	Why     string     `json:"why"` // the problem; "" if there is none
-	// Cause is the type of problem in Why. Older speakers do not report it.
+	// Cause is the type of problem in Why. It may be empty.
 	Cause bgpconf.Cause `json:"cause"`
 	// Unstable is set if the session was lost several times in the last few minutes.
 	Unstable bool `json:"unstable"`
@@ -149,7 +149,7 @@ func (f *Facts) routerFix(p *Session) string {
 	case bgpconf.CauseUnreachable:
 		return "ip route get " + p.Address.String() + "; ping -c 3 " + p.Address.String()
 	}
-	if p.Cause == "" && (strings.Contains(p.Why, " AS ") || strings.Contains(p.Why, "password")) { // reported by an older speaker
+	if p.Cause == "" && (strings.Contains(p.Why, " AS ") || strings.Contains(p.Why, "password")) { // such as an unreadable password file
 		return edit("as, and peers: as and password_file, as the router has them")
 	}
 	return "ping " + p.Address.String() + "  # and " + f.page("routers.md") + " has the router's side"

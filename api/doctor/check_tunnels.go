@@ -9,10 +9,11 @@ import (
 
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/host/firewall"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// outerProtocol returns the protocol of encapsulated packets, as in a [packet].
+// outerProtocol returns the protocol of encapsulated packets, as in a [firewall.Packet].
 func outerProtocol(kind string, inner6 bool) string {
 	switch {
 	case kind == "gue":
@@ -37,14 +38,16 @@ func droppedTunnels(f *Facts) (out []Finding) {
 	}
 	for _, t := range f.Tunnels {
 		for _, director := range t.Directors {
-			p := packet{link: f.interfaceTowards(director), protocol: outerProtocol(t.Type, t.VIP.Is6()), from: director, port: t.Port, state: "new"}
-			if c := droppingChain(f.Firewall, p); c != nil {
+			p := firewall.Packet{Link: f.interfaceTowards(director), Protocol: outerProtocol(t.Type, t.VIP.Is6()), From: director,
+				Port: t.Port, State: "new"}
+			if c := firewall.DroppingChain(f.Firewall, p); c != nil {
 				add(fmt.Sprintf("the firewall drops %s packets from the director %s", t.Type, director), f.acceptTunnel(c, &p))
 			}
 		}
-		inner := packet{link: agentconf.TunnelDevicePrefix, protocol: "tcp", to: t.VIP, state: "new", tunnelled: true}
-		c := droppingChain(f.Firewall, inner)
-		if inner.protocol = "udp"; c != nil && droppingChain(f.Firewall, inner) != nil {
+		inner := firewall.Packet{Link: agentconf.TunnelDevicePrefix, Protocol: "tcp", To: t.VIP, State: "new", Tunnelled: true}
+		c := firewall.DroppingChain(f.Firewall, inner)
+		inner.Protocol = "udp"
+		if c != nil && firewall.DroppingChain(f.Firewall, inner) != nil {
 			add(fmt.Sprintf("the chain %s drops packets to %s when they leave the tunnel", c.Name, t.VIP), f.acceptDecapsulated(c, t.VIP))
 		}
 	}
@@ -52,35 +55,35 @@ func droppedTunnels(f *Facts) (out []Finding) {
 }
 
 // acceptTunnel returns the command that accepts encapsulated packets.
-func (f *Facts) acceptTunnel(c *Chain, p *packet) string {
+func (f *Facts) acceptTunnel(c *firewall.Chain, p *firewall.Packet) string {
 	port := func(format string) string {
-		if p.port == 0 {
+		if p.Port == 0 {
 			return ""
 		}
-		return fmt.Sprintf(format, p.port)
+		return fmt.Sprintf(format, p.Port)
 	}
 	switch {
-	case f.managed("ufw-") && p.port != 0:
-		return fmt.Sprintf("ufw allow proto udp from %s to any port %d", p.from, p.port)
+	case f.managed("ufw-") && p.Port != 0:
+		return fmt.Sprintf("ufw allow proto udp from %s to any port %d", p.From, p.Port)
 	case f.managed("ufw-"):
-		return fmt.Sprintf("ufw allow from %s", p.from)
+		return fmt.Sprintf("ufw allow from %s", p.From)
 	case f.firewalld():
-		what := "protocol value=" + p.protocol
-		if p.port != 0 {
+		what := "protocol value=" + p.Protocol
+		if p.Port != 0 {
 			what = port("port port=%d protocol=udp")
 		}
-		family := map[string]string{"ip": "ipv4", "ip6": "ipv6"}[p.family()]
+		family := map[string]string{"ip": "ipv4", "ip6": "ipv6"}[p.Family()]
 		return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule family=%s source address=%s %s accept' && firewall-cmd --reload",
-			family, p.from, what)
+			family, p.From, what)
 	case c.Tool == "nft":
 		return fmt.Sprintf("nft insert rule %s %s %s %s saddr %s meta l4proto %s%s accept",
-			c.Family, quote(c.Table), quote(c.Name), p.family(), p.from, p.protocol, port(" th dport %d"))
+			c.Family, quote(c.Table), quote(c.Name), p.Family(), p.From, p.Protocol, port(" th dport %d"))
 	}
-	return fmt.Sprintf("%s -t %s -I %s -p %s -s %s%s -j ACCEPT", c.Tool, c.Table, c.Name, p.protocol, p.from, port(" --dport %d"))
+	return fmt.Sprintf("%s -t %s -I %s -p %s -s %s%s -j ACCEPT", c.Tool, c.Table, c.Name, p.Protocol, p.From, port(" --dport %d"))
 }
 
 // acceptDecapsulated returns the command that accepts packets to a VIP from the tunnel devices.
-func (f *Facts) acceptDecapsulated(c *Chain, vip netip.Addr) string {
+func (f *Facts) acceptDecapsulated(c *firewall.Chain, vip netip.Addr) string {
 	switch {
 	case f.firewalld() && c.Hook == "prerouting":
 		return "sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf && firewall-cmd --reload"

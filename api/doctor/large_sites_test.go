@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/host/firewall"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // Directors repeat this examination at a high priority, so it must not starve an agent on the same CPU.
 func TestExaminationGrowsLinearly(t *testing.T) {
 	allocated := func(vips int) uint64 {
-		f := &Facts{Director: new(spec.File), Firewall: []Chain{{}}}
+		f := &Facts{Director: new(spec.File), Firewall: []firewall.Chain{{}}}
 		s := &f.Director.Spec
 		for a := netip.MustParseAddr("10.0.100.1"); len(s.VIPs) < vips; a = a.Next() {
 			svc := spec.Service{RealServers: make([]spec.RealServer, 10)}

@@ -3,6 +3,8 @@ package doctor
 import (
 	"strings"
 	"testing"
+
+	"github.com/drover-lb/drover/internal/host/firewall"
 )
 
 // If a firewall manager generates the rules, the command to fix them is that of the manager.
@@ -19,7 +21,7 @@ func TestCommandsOfFirewalls(t *testing.T) {
   {"match": {"op": "==", "left": {"meta": {"key": "l4proto"}}, "right": {"set": ["icmp", "ipv6-icmp"]}}}, {"accept": null}]}},
 {"rule": {"family": "inet", "table": "firewalld", "chain": "filter_IN_public", "expr": [{"match": {"op": "==", "left": {"payload": {"protocol": "tcp", "field": "dport"}}, "right": 80}}, {"accept": null}]}}]}`
 	for name, x := range map[string]struct {
-		chains []Chain
+		chains []firewall.Chain
 		want   []string
 	}{
 		"ufw": {parseIPTables(ufw, false), []string{

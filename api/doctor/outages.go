@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/host/firewall"
 )
 
 // Outage is a finding that keeps clients from being served through this host.
@@ -83,14 +84,14 @@ func (f *Facts) expectedAtFloatingVIPs() (out []expected) {
 		if served[a] {
 			continue
 		}
-		x := expected{packet: packet{link: v.link, protocol: "udp", to: a, state: "new"}, harm: "clients cannot reach " + a.String()}
-		closed := droppingChain(f.Firewall, x.packet) != nil
-		x.protocol = "tcp"
+		x := expected{Packet: firewall.Packet{Link: v.link, Protocol: "udp", To: a, State: "new"}, harm: "clients cannot reach " + a.String()}
+		closed := firewall.DroppingChain(f.Firewall, x.Packet) != nil
+		x.Protocol = "tcp"
 		if closed {
 			out = append(out, x)
 		}
 		for _, port := range f.trackedPorts(a) {
-			x.port = port
+			x.Port = port
 			out = append(out, x)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/drover-lb/drover/internal/host/firewall"
 )
 
 func TestOmittedRulesChangeNoFinding(t *testing.T) {
@@ -24,10 +26,10 @@ func TestOmittedRulesChangeNoFinding(t *testing.T) {
 				pick("0.100", "0.11", "0.5", "0.6", "0.0/24", "9.0/24", "9.9"), pick("DROP", "DROP", "ACCEPT", "RETURN", "DNAT", "SNAT", "other"))
 		}
 		f.Firewall = parseIPTables(text, false)
-		want, s := f.firewallFindings(), ruleset{traced: f.tracedAddresses()}
-		err := s.readIPTables(strings.NewReader(text), "iptables", "ip")
-		omitted, found = omitted+len(f.Firewall[2].Rules)-len(s.chains[2].Rules), found+len(want)
-		f.Firewall = s.chains
+		want, s := f.firewallFindings(), firewall.Ruleset{Traced: f.tracedAddresses()}
+		err := s.ReadIPTables(strings.NewReader(text), "iptables", "ip")
+		omitted, found = omitted+len(f.Firewall[2].Rules)-len(s.Chains[2].Rules), found+len(want)
+		f.Firewall = s.Chains
 		if got := f.firewallFindings(); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s\ngot %v, %v\nwant %v", text, got, err, want)
 		}

@@ -6,44 +6,29 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/host/firewall"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // ipvsConntrack makes IPVS keep the entries of connection tracking, without which rules for source NAT have no effect on its packets.
 const ipvsConntrack = "net.ipv4.vs.conntrack"
 
-// ofOriginalDest matches the destination address of a packet before IPVS has rewritten it.
-func ofOriginalDest(negated bool, list []netip.Prefix) match {
-	addr := ofAddr(true, negated, list)
-	return func(p *packet) answer { return addr(&packet{to: p.vip}) }
-}
-
-// ofIPVS matches packets that IPVS has forwarded, if the condition applies to them.
-func ofIPVS(applies bool) match {
-	return func(p *packet) answer {
-		if !p.vip.IsValid() {
-			return maybe
-		}
-		return is(applies)
-	}
-}
-
 // translation returns the rule that certainly rewrites the source of the packets to a real server with masquerading; nil if none does.
-func (f *Facts) translation(s *spec.Service, d *spec.RealServer) *Rule {
+func (f *Facts) translation(s *spec.Service, d *spec.RealServer) *firewall.Rule {
 	if d.Forward != ipvs.Masq || !s.VIP().IsValid() {
 		return nil
 	}
 	p := f.forwardedPacket(s, &d.Destination)
-	p.hooks, p.state, p.vip = []string{"postrouting"}, "new", s.VIP()
-	trace(f.Firewall, &p)
-	return p.translatedBy
+	p.Hooks, p.State, p.VIP = []string{"postrouting"}, "new", s.VIP()
+	firewall.Trace(f.Firewall, &p)
+	return p.TranslatedBy
 }
 
 // usesSourceNAT reports whether the operator has set up source NAT for a real server, even if incompletely. Without the setting, a rule
 // that does not refer to IPVS or the VIP may be meant for other packets.
 func (f *Facts) usesSourceNAT(s *spec.Service, d *spec.RealServer) bool {
 	r := f.translation(s, d)
-	return r != nil && (r.forIPVS || f.Settings[ipvsConntrack] == "1")
+	return r != nil && (r.ForIPVS || f.Settings[ipvsConntrack] == "1")
 }
 
 // translatedServices returns the services with source NAT.
@@ -75,11 +60,11 @@ func brokenSourceNAT(f *Facts) (out []Finding) {
 				repair: setSysctl{ipvsConntrack, "1"}})
 		}
 		p := f.clientPacket(s, s.FirstPort())
-		trace(f.Firewall, &p)
-		if c := p.untracked; c != nil && !slices.Contains(reported, p.to) {
-			reported = append(reported, p.to)
+		firewall.Trace(f.Firewall, &p)
+		if c := p.Untracked; c != nil && !slices.Contains(reported, p.To) {
+			reported = append(reported, p.To)
 			out = append(out, Finding{Breaks: breaks, Command: exempt(c, &p) + "  # or delete that rule",
-				What: fmt.Sprintf("source NAT needs connection tracking, but the chain %s of table %s disables it for %s", c.Name, c.Table, p.to)})
+				What: fmt.Sprintf("source NAT needs connection tracking, but the chain %s of table %s disables it for %s", c.Name, c.Table, p.To)})
 		}
 	}
 	return out

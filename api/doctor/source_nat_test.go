@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/api/directorstatus"
+	"github.com/drover-lb/drover/internal/host/firewall"
 )
 
 func TestSourceNAT(t *testing.T) {
@@ -21,7 +22,7 @@ func TestSourceNAT(t *testing.T) {
 	)
 	for _, tc := range []struct {
 		name      string
-		chains    []Chain
+		chains    []firewall.Chain
 		conntrack string
 		want      []string
 	}{

@@ -2,19 +2,15 @@ package doctor
 
 import (
 	"context"
-	"encoding/binary"
 	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
 	"time"
 
-	"github.com/vishvananda/netlink/nl"
-	"golang.org/x/sys/unix"
-
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/internal/host/sockdiag"
+	"github.com/drover-lb/drover/internal/host/firewall"
 )
 
 const (
@@ -48,7 +44,7 @@ func (w *firewallWatch) findings(ctx context.Context, f *Facts) map[string][]Fin
 	if time.Now().Before(w.next) {
 		return w.found
 	}
-	generation, known := firewallGeneration()
+	generation, known := firewall.Generation()
 	inputs := &firewallInputs{generation: generation, director: f.Director, tunnels: f.Tunnels, conntrack: f.Settings[ipvsConntrack]}
 	for _, l := range f.Links { // without the interfaces of containers, which come and go
 		if l.Default || slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return !p.Addr().IsLinkLocalUnicast() }) {
@@ -94,7 +90,7 @@ func (f *Facts) firewallFindings() map[string][]Finding {
 func (f *Facts) tracedAddresses() []netip.Addr {
 	set := make(map[netip.Addr]bool)
 	for _, p := range f.expectedPackets() {
-		set[p.from], set[p.to] = true, true
+		set[p.From], set[p.To] = true, true
 	}
 	for _, v := range f.directorVIPs() {
 		set[v.prefix.Addr()] = true
@@ -112,20 +108,4 @@ func (f *Facts) tracedAddresses() []netip.Addr {
 		}
 	}
 	return slices.SortedFunc(maps.Keys(set), netip.Addr.Compare)
-}
-
-// firewallGeneration returns a number that changes with the rules. The legacy variant of iptables has none.
-func firewallGeneration() (generation uint32, known bool) {
-	if hasLegacyTables(legacyTables4) || hasLegacyTables(legacyTables6) {
-		return 0, false
-	}
-	list, err := askNFTables(unix.NFT_MSG_GETGEN, 0)
-	if len(list) == 0 {
-		return 0, err == nil
-	}
-	id := sockdiag.Attribute(list[0][nl.SizeofNfgenmsg:], unix.NFTA_GEN_ID)
-	if len(id) != 4 {
-		return 0, false
-	}
-	return binary.BigEndian.Uint32(id), true
 }

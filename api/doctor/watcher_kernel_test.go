@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/host/firewall"
 	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
@@ -85,7 +86,7 @@ func TestWatcherListsOnlyChangedRules(t *testing.T) {
 		t.Errorf("the entry of a block list is kept: %+v", f.Firewall)
 	}
 	step("nft add rule ip t c ip daddr 10.0.0.100 drop", "firewall-port")
-	if _, known := firewallGeneration(); known && step("", "firewall-port").firewallSize != 0 {
+	if _, known := firewall.Generation(); known && step("", "firewall-port").firewallSize != 0 {
 		t.Error("unchanged rules are listed again")
 	}
 	step("nft flush chain ip t c", "")

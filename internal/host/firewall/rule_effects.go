@@ -1,4 +1,4 @@
-package doctor
+package firewall
 
 import (
 	"encoding/json"
@@ -17,10 +17,13 @@ type markChange struct {
 // changes reports whether a mark would not survive.
 func (c *markChange) changes(mark uint32) bool { return mark&^c.mask^c.value != mark }
 
-// maySet reports whether a packet could have a mark as a result.
-func (c *markChange) maySet(mark uint32) bool {
-	return c.computed || c.value != 0 && mark&(c.mask|c.value) == c.value
+// MaySetMark reports whether a packet could have a firewall mark as a result of r.
+func (r *Rule) MaySetMark(mark uint32) bool {
+	c := r.mark
+	return c != nil && (c.computed || c.sets(mark))
 }
+
+func (c *markChange) sets(mark uint32) bool { return c.value != 0 && mark&(c.mask|c.value) == c.value }
 
 // divertingTargets send a packet to another address or socket, before IPVS sees it.
 var divertingTargets = []string{"DNAT", "REDIRECT", "TPROXY", "NETMAP"}
@@ -72,55 +75,18 @@ func (r *Rule) readNFTablesMark(statement json.RawMessage) {
 	}
 }
 
-// ofReversePath matches packets that pass a strict reverse path test. Those from a tunnel never do.
-func ofReversePath(negated bool) match {
-	return func(p *packet) answer {
-		if p.tunnelled {
-			return no.not(negated)
-		}
-		return maybe
-	}
-}
-
-// nftReversePath returns the condition for "fib saddr . iif oif missing", or exists; nil for other comparisons.
-func nftReversePath(left, right json.RawMessage, not bool) match {
-	var l struct {
-		Fib struct {
-			Result string
-			Flags  []string
-		}
-	}
-	var exists bool
-	if json.Unmarshal(left, &l) != nil || json.Unmarshal(right, &exists) != nil || !slices.Contains(l.Fib.Flags, "iif") {
-		return nil
-	}
-	return ofReversePath(exists == not)
-}
-
-// ofOutput matches the outgoing interface.
-func ofOutput(negated bool, names []string) match {
-	link := ofLink(negated, names)
-	return func(p *packet) answer { return link(&packet{link: p.out}) }
-}
-
-// ofSourcePort matches the source port.
-func ofSourcePort(negated bool, ranges [][2]uint16) match {
-	port := ofPort(negated, ranges)
-	return func(p *packet) answer { return port(&packet{port: p.sourcePort}) }
-}
-
 // observe records the effects of a rule that certainly applies to p.
-func (p *packet) observe(c *Chain, r *Rule) {
-	if r.diverts != "" && p.diverted == nil && c.Hook != "input" {
-		p.diverted, p.divertedBy = c, r.diverts
+func (p *Packet) observe(c *Chain, r *Rule) {
+	if r.diverts != "" && p.Diverted == nil && c.Hook != "input" {
+		p.Diverted, p.DivertedBy = c, r.diverts
 	}
-	if r.action == notrack && c.Priority < untrackedBefore && p.untracked == nil {
-		p.untracked = c
+	if r.action == notrack && c.Priority < untrackedBefore && p.Untracked == nil {
+		p.Untracked = c
 	}
-	if r.translates && p.translatedBy == nil {
-		p.translatedBy = r
+	if r.translates && p.TranslatedBy == nil {
+		p.TranslatedBy = r
 	}
-	if r.mark != nil && p.mark != 0 && r.mark.changes(p.mark) && p.remarked == nil {
-		p.remarked = c
+	if r.mark != nil && p.Mark != 0 && r.mark.changes(p.Mark) && p.Remarked == nil {
+		p.Remarked = c
 	}
 }

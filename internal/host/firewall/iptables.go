@@ -1,4 +1,4 @@
-package doctor
+package firewall
 
 import (
 	"bufio"
@@ -12,8 +12,8 @@ import (
 // priorities of the tables of iptables (include/uapi/linux/netfilter_ipv4.h).
 var priorities = map[string]int{"raw": -300, "mangle": -150, "nat": -100, "filter": 0, "security": 50}
 
-// readIPTables parses the output of iptables-save or ip6tables-save. tool is the program that changes these rules.
-func (s *ruleset) readIPTables(r io.Reader, tool, family string) error {
+// ReadIPTables parses the output of iptables-save or ip6tables-save. tool is the program that changes these rules.
+func (s *Ruleset) ReadIPTables(r io.Reader, tool, family string) error {
 	table, lines := "", bufio.NewScanner(r)
 	for lines.Scan() {
 		line := strings.TrimSpace(lines.Text())
@@ -38,7 +38,9 @@ func (s *ruleset) readIPTables(r io.Reader, tool, family string) error {
 var targets = map[string]action{"ACCEPT": accept, "DROP": drop, "REJECT": drop, "RETURN": leave, "NOTRACK": notrack}
 
 // undecidedTargets are targets that neither accept nor drop a packet.
-var undecidedTargets = []string{"LOG", "NFLOG", "ULOG", "MARK", "CONNMARK", "TRACE", "AUDIT", "CLASSIFY", "DSCP", "TCPMSS", "SET", "CHECKSUM", "SECMARK", "CONNSECMARK", "HL", "TTL", "TOS", "TEE", "IDLETIMER", "LED", "RATEEST", "SYNPROXY", "NFQUEUE", "DNAT", "SNAT", "MASQUERADE", "REDIRECT", "TPROXY", "NETMAP"}
+var undecidedTargets = []string{"LOG", "NFLOG", "ULOG", "MARK", "CONNMARK", "TRACE", "AUDIT", "CLASSIFY", "DSCP", "TCPMSS", "SET",
+	"CHECKSUM", "SECMARK", "CONNSECMARK", "HL", "TTL", "TOS", "TEE", "IDLETIMER", "LED", "RATEEST", "SYNPROXY", "NFQUEUE", "DNAT",
+	"SNAT", "MASQUERADE", "REDIRECT", "TPROXY", "NETMAP"}
 
 func parseIPTablesRule(words []string) (r Rule) {
 	not := false
@@ -76,9 +78,9 @@ func parseIPTablesRule(words []string) (r Rule) {
 		case "--dport", "--dports":
 			add(ofPort(not, ports(strings.Split(value, ","), ":")))
 		case "--icmp-type":
-			add(ofICMPType(icmp4, not, []string{value}))
+			add(ofICMPType(ICMP4, not, []string{value}))
 		case "--icmpv6-type":
-			add(ofICMPType(icmp6, not, []string{value}))
+			add(ofICMPType(ICMP6, not, []string{value}))
 		case "--dst-type":
 			add(ofKind(not, strings.Split(strings.ToLower(value), ",")))
 		case "-j", "-g":
@@ -97,11 +99,11 @@ func (r *Rule) readOtherCondition(word, value string, not bool) {
 	m := unknown
 	switch word {
 	case "--ctorigdst", "--vaddr":
-		m, r.forIPVS = ofOriginalDest(not, prefixes(value)), true
+		m, r.ForIPVS = ofOriginalDest(not, prefixes(value)), true
 	case "--ipvs":
-		m, r.forIPVS = ofIPVS(!not), true
+		m, r.ForIPVS = ofIPVS(!not), true
 	case "--vmethod":
-		m, r.forIPVS = ofIPVS((value == "MASQ") != not), true
+		m, r.ForIPVS = ofIPVS((value == "MASQ") != not), true
 	case "--vproto", "--vport", "--vdir", "--ctorigdstport": // assumed to fit the service
 		m = ofIPVS(true)
 	}
@@ -118,7 +120,7 @@ func ofModule(name string, words []string) match {
 	case name == "ipvs":
 		return ofIPVS(true)
 	case slices.Contains([]string{"tcp", "udp", "icmp", "icmp6", "multiport", "conntrack", "state", "addrtype", "comment"}, name):
-		return func(*packet) answer { return yes }
+		return func(*Packet) answer { return yes }
 	}
 	return unknown
 }
