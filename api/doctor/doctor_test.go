@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
@@ -169,7 +170,9 @@ func TestFaults(t *testing.T) {
 			f.sorryServers = []verdictProblem{{Service: "web", Server: "10.0.0.99", Text: "TEXT", Cause: "CAUSE", Fix: "FIX"}}
 		}, `sorry-server: TEXT: CAUSE: clients of service "web" may get no response while too few real servers are up. ` +
 			`Fix on 10.0.0.99: ip -brief address; ss -lntu  # FIX`},
-		{goodDirector, func(f *Facts) { f.services()[0].Checks = []spec.Check{{Kind: spec.CheckUDP, Send: `\x23`}} },
+		{goodDirector, func(f *Facts) {
+			f.services()[0].Checks = []spec.Check{{Check: checks.Check{Kind: checks.UDP, Send: `\x23`}}}
+		},
 			`udp-send: the udp check of service "web" has a backslash in send, and sends it literally: ` +
 				`servers that expect other bytes do not reply, and are marked down. ` +
 				`Fix: drover checks  # write the check with steps: [{send: ..., expect: ...}], where \xHH is a byte and \\ a backslash`},

@@ -11,80 +11,24 @@ import (
 
 // Check is a health check of a real server. It is comparable: real servers with equal checks of the same destination share one probe.
 //
-// It is a [checks.Check], which describes most fields, with a destination and a source. It does not embed that type, because existing programs
-// set these fields in composite literals, with types of this package.
+// It adds a destination and a source to a [checks.Check]. Its Transport is never UDP, but "", so that equal checks compare as equal.
 type Check struct {
-	Kind CheckKind
+	checks.Check
 	Path CheckPath
 	Port uint16     // 0: port of the real server
 	Bind netip.Addr // source address; if invalid, the kernel chooses one, but never a VIP
 	Mark uint32     // firewall mark of the probes, only with path rip; 0 for none
-
-	Interval, Fast, Timeout time.Duration
-	Rise, Fall              int
-
-	HTTP   HTTPCheck
-	TLS    TLSCheck
-	Script ScriptCheck
-
-	Service, Name, Record, Send, Expect, Helo string
-
-	Steps         checks.Steps
-	ReplyOptional bool
-	OverTCP       bool // dns: the query is sent over TCP
-	SelectsRole   bool
-}
-
-// The options of the types of checks.
-type (
-	HTTPCheck   checks.Request
-	TLSCheck    checks.Handshake
-	ScriptCheck checks.Script
-)
-
-// Statuses returns the ranges in h.Status.
-func (h *HTTPCheck) Statuses() [][2]int { return (*checks.Request)(h).Statuses() }
-
-// MaxBody is the maximum number of bytes that a check reads from the body of a response.
-const MaxBody = checks.MaxBody
-
-// CheckOf returns a check without a destination and source.
-func CheckOf(c *checks.Check) Check {
-	return Check{
-		Kind: CheckKind(c.Kind), Interval: c.Interval, Fast: c.Fast, Timeout: c.Timeout, Rise: c.Rise, Fall: c.Fall,
-		HTTP: HTTPCheck(c.Request), TLS: TLSCheck(c.TLS), Script: ScriptCheck(c.Script),
-		Service: c.Service, Name: c.Name, Record: c.Record, Send: c.Send, Expect: c.Expect, Helo: c.Helo,
-		Steps: c.Steps, ReplyOptional: c.ReplyOptional, OverTCP: c.Transport == checks.TCP, SelectsRole: c.SelectsRole,
-	}
 }
 
 // SendsBackslash reports whether a UDP check sends a backslash that was probably meant as an escape. Only steps have escapes.
-func (c *Check) SendsBackslash() bool { return c.Kind == CheckUDP && strings.Contains(c.Send, `\`) }
+func (c *Check) SendsBackslash() bool { return c.Kind == checks.UDP && strings.Contains(c.Send, `\`) }
 
-// CheckKind is the type of a check.
-type CheckKind string
-
-// Types of checks; package checks describes them.
-const (
-	CheckTCP    = CheckKind(checks.TCP)
-	CheckTLS    = CheckKind(checks.TLS)
-	CheckHTTP   = CheckKind(checks.HTTP)
-	CheckHTTPS  = CheckKind(checks.HTTPS)
-	CheckGRPC   = CheckKind(checks.GRPC)
-	CheckGRPCS  = CheckKind(checks.GRPCS)
-	CheckDNS    = CheckKind(checks.DNS)
-	CheckUDP    = CheckKind(checks.UDP)
-	CheckSMTP   = CheckKind(checks.SMTP)
-	CheckICMP   = CheckKind(checks.ICMP)
-	CheckScript = CheckKind(checks.ScriptKind)
-)
+// CheckScript is the type of a check that runs a program.
+const CheckScript = checks.ScriptKind
 
 // CheckHost is a probe that a director adds itself: any reply to a TCP SYN shows that the host of a real server runs. No connection
 // results.
-const CheckHost CheckKind = "host"
-
-// DNSRecords are the record types that a check can query.
-var DNSRecords = checks.Records
+const CheckHost checks.Kind = "host"
 
 // Reaction returns Health, or the defaults if it is not set, for example for a pool without checks.
 func (s *Service) Reaction() Health {
@@ -161,25 +105,11 @@ const (
 	CheckMarks = 1 << 16
 )
 
-// Defaults of checks.
+// Defaults for the reaction to the results of checks.
 const (
-	DefaultDNSName    = checks.DefaultDNSName
-	DefaultDNSRecord  = checks.DefaultDNSRecord
-	DefaultHelo       = checks.DefaultHelo
-	DefaultScriptUser = checks.DefaultScriptUser
-	DefaultStatus     = checks.DefaultStatus
-)
-
-// Defaults for all checks, and for the reaction to their results.
-const (
-	DefaultCheckInterval = checks.DefaultInterval
-	DefaultCheckFast     = checks.DefaultFast
-	DefaultCheckTimeout  = checks.DefaultTimeout
-	DefaultFlapHold      = 10 * time.Second
-	DefaultQuorum        = 1
-	DefaultPanic         = 99 // without a sorry server; 99 means that all must fail
-	DefaultRise          = checks.DefaultRise
-	DefaultFall          = checks.DefaultFall
+	DefaultFlapHold = 10 * time.Second
+	DefaultQuorum   = 1
+	DefaultPanic    = 99 // without a sorry server; 99 means that all must fail
 )
 
 // Checked reports whether the state of the real servers is monitored, by checks or by the agents of a pool.
@@ -230,7 +160,7 @@ func (s *Service) Place(c *Check, path CheckPath, d *ipvs.Destination) Place {
 		return p
 	}
 	p := Place{To: netip.AddrPortFrom(d.Addr, port)}
-	if c.Kind == CheckScript {
+	if c.Kind == checks.ScriptKind {
 		p.For = s.VIP()
 	}
 	return p

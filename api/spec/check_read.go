@@ -43,13 +43,12 @@ func (s *serviceReader) checks() {
 			s.svc.TimingOmitted = false
 		}
 		c.r = s.r.In("%s", label("checks", i, c.raw.Type))
-		var what checks.Check
-		if what, c.ok = checks.Read(c.r, c.raw, list[i].Pos, checks.Kinds...); what.Kind == "" {
+		c.out.Check, c.ok = checks.Read(c.r, c.raw, list[i].Pos, checks.Kinds...)
+		if c.out.Kind == "" {
 			continue
 		}
-		c.out = CheckOf(&what)
-		if what.Kind == checks.DNS && what.Transport == "" {
-			c.out.OverTCP = s.svc.Transport() == ipvs.TCP
+		if c.out.Kind == checks.DNS {
+			c.out.Transport = DNSTransport(c.out.Transport, s.svc.Transport())
 		}
 		c.way(list[i].Pos)
 		if !c.ok {
@@ -67,6 +66,14 @@ func (s *serviceReader) checks() {
 	case s.raw.Health.Set:
 		s.r.Errorf(s.raw.Health.Pos, "health", "requires checks or a pool, for example checks: [tcp]")
 	}
+}
+
+// DNSTransport returns the Transport of a dns check, from the one that is written and the protocol of the service.
+func DNSTransport(written checks.Kind, service ipvs.Protocol) checks.Kind {
+	if written == checks.TCP || (written == "" && service == ipvs.TCP) {
+		return checks.TCP
+	}
+	return ""
 }
 
 // health reads how the service reacts to the results of its checks.
@@ -106,16 +113,16 @@ func (c *checkReader) way(pos conf.Pos) {
 	if raw.Port.Set {
 		o.Port = uint16(c.r.Int(raw.Port, "port", 1, 65535, 0))
 		c.ok = c.ok && o.Port != 0
-		if o.Kind == CheckICMP {
+		if o.Kind == checks.ICMP {
 			c.fail(raw.Port.Pos, "port", "is not supported, because ICMP has no ports")
 		}
-	} else if c.port == 0 && !c.svc.MultiPort() && o.Kind != CheckICMP {
+	} else if c.port == 0 && !c.svc.MultiPort() && o.Kind != checks.ICMP {
 		c.fail(pos, "port", "is required, because the service has no port")
 	}
 	def := PathVIP
 	why := ""
 	switch {
-	case o.Kind == CheckICMP, o.Kind == CheckScript:
+	case o.Kind == checks.ICMP, o.Kind == checks.ScriptKind:
 		def, why = PathRIP, "is not supported for checks of type "+string(o.Kind)
 	case c.byOwnMark():
 		def, why = PathRIP, "requires a service with an address, because the VIPs of an fwmark are unknown"

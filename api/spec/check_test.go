@@ -13,11 +13,13 @@ import (
 func randomChecks(r *rand.Rand, s *Service) {
 	pick := func(words ...string) string { return words[r.IntN(len(words))] }
 	for i := range r.IntN(3) {
-		c := Check{Kind: CheckKind(checks.Kinds[r.IntN(len(checks.Kinds))]), Path: PathRIP, Port: uint16(1 + i)}
-		if c.Kind == CheckICMP {
+		c := Check{Check: checks.Check{Kind: checks.Kinds[r.IntN(len(checks.Kinds))]}, Path: PathRIP, Port: uint16(1 + i)}
+		if c.Kind == checks.ICMP {
 			c.Port = 0
 		}
-		if c.Kind != CheckICMP && c.Kind != CheckScript && s.FWMark == 0 && commonForward(s.RealServers) != ipvs.Masq && r.IntN(2) == 0 {
+		hasVIP := s.FWMark == 0 && commonForward(s.RealServers) != ipvs.Masq
+		throughVIP := c.Kind != checks.ICMP && c.Kind != checks.ScriptKind && hasVIP
+		if throughVIP && r.IntN(2) == 0 {
 			c.Path = PathVIP
 		}
 		if c.Path == PathRIP && r.IntN(2) == 0 {
@@ -34,28 +36,30 @@ func randomChecks(r *rand.Rand, s *Service) {
 		c.Timeout = checks.MinTimeout + time.Duration(r.Int64N(int64(checks.MaxTimeout-checks.MinTimeout)))
 		c.Rise, c.Fall = 1+r.IntN(checks.MaxRiseFall), 1+r.IntN(checks.MaxRiseFall)
 		switch c.Kind {
-		case CheckGRPC, CheckGRPCS:
+		case checks.GRPC, checks.GRPCS:
 			c.Service = pick("", "a.b.C")
-		case CheckDNS:
-			c.Name, c.Record = pick(".", "example.com."), pick(DNSRecords...)
-		case CheckUDP:
+		case checks.DNS:
+			c.Name, c.Record = pick(".", "example.com."), pick(checks.Records...)
+		case checks.UDP:
 			c.Send, c.Expect = pick("x", "\x01\n\"", "null"), pick("", "^a", "1")
-		case CheckSMTP:
-			c.Helo = pick(DefaultHelo, "a.example.com")
-		case CheckScript:
-			c.Script = ScriptCheck{Command: pick("/bin/true", "/bin/a\n-b\n1"), User: pick(DefaultScriptUser, "root")}
+		case checks.SMTP:
+			c.Helo = pick(checks.DefaultHelo, "a.example.com")
+		case checks.ScriptKind:
+			c.Script = checks.Script{Command: pick("/bin/true", "/bin/a\n-b\n1"), User: pick(checks.DefaultScriptUser, "root")}
 			if c.Script.Dynamic = r.IntN(2) == 0; c.Script.Dynamic {
 				c.Script.Min, c.Script.Max = r.Uint32N(10), 10+r.Uint32N(200)
 			}
-		case CheckTCP, CheckTLS, CheckICMP:
-		case CheckHTTP, CheckHTTPS:
-			c.HTTP = HTTPCheck{Method: pick("GET", "HEAD", "OPTIONS"), URI: pick("/", "/a?b=c&d", "/%20\"'#:"), Host: pick("", "example.com", "[fd00::1]:80"),
-				Headers: pick("", "X-A: b: c", "X-A: \"b\"\nX-B: "), Status: pick(DefaultStatus, "200", "200-299,404"), Body: pick("", "^ok$", "a: \"b\" # c", "\\s+\t")}
+		case checks.TCP, checks.TLS, checks.ICMP:
+		case checks.HTTP, checks.HTTPS:
+			c.HTTP = checks.Request{Method: pick("GET", "HEAD", "OPTIONS"), URI: pick("/", "/a?b=c&d", "/%20\"'#:"),
+				Host:    pick("", "example.com", "[fd00::1]:80"),
+				Headers: pick("", "X-A: b: c", "X-A: \"b\"\nX-B: "), Status: pick(checks.DefaultStatus, "200", "200-299,404"),
+				Body: pick("", "^ok$", "a: \"b\" # c", "\\s+\t")}
 		}
-		if c.Kind == CheckTLS || c.Kind == CheckHTTPS || c.Kind == CheckGRPCS {
-			c.TLS = TLSCheck{ServerName: pick("a.example.com", "b"), CA: pick("", "/a b")}
+		if c.Kind == checks.TLS || c.Kind == checks.HTTPS || c.Kind == checks.GRPCS {
+			c.TLS = checks.Handshake{ServerName: pick("a.example.com", "b"), CA: pick("", "/a b")}
 			if r.IntN(2) == 0 {
-				c.TLS = TLSCheck{Insecure: true, ServerName: checks.HostOnly(c.HTTP.Host), Cert: "/c", Key: "/k"}
+				c.TLS = checks.Handshake{Insecure: true, ServerName: checks.HostOnly(c.HTTP.Host), Cert: "/c", Key: "/k"}
 			}
 		}
 		s.Checks = append(s.Checks, c)

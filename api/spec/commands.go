@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // Commands is a comparable set of commands with their users. It has a line of YAML for each, and each line is between two line ends. The
@@ -19,7 +20,7 @@ type rawCommand struct {
 	User    conf.Value `yaml:"user"`
 }
 
-func formatCommand(s *ScriptCheck) string {
+func formatCommand(s *checks.Script) string {
 	words := strings.Split(s.Command, "\n")
 	for i := range words {
 		words[i] = conf.FormatText(words[i])
@@ -27,11 +28,11 @@ func formatCommand(s *ScriptCheck) string {
 	return fmt.Sprintf("{command: [%s], user: %s}", strings.Join(words, ", "), conf.FormatText(s.User))
 }
 
-func (c Commands) has(s *ScriptCheck) bool {
+func (c Commands) has(s *checks.Script) bool {
 	return strings.Contains(string(c), "\n"+formatCommand(s)+"\n")
 }
 
-func (c *Commands) add(s *ScriptCheck) {
+func (c *Commands) add(s *checks.Script) {
 	if !c.has(s) {
 		*c += Commands(formatCommand(s) + "\n")
 	}
@@ -60,9 +61,9 @@ func (s *Spec) Commands() Commands {
 }
 
 // scripts yields the commands of the checks.
-func (s *Service) scripts(yield func(*ScriptCheck) bool) {
+func (s *Service) scripts(yield func(*checks.Script) bool) {
 	for i := range s.Checks {
-		if c := &s.Checks[i]; c.Kind == CheckScript && !yield(&c.Script) {
+		if c := &s.Checks[i]; c.Kind == checks.ScriptKind && !yield(&c.Script) {
 			return
 		}
 	}
@@ -80,7 +81,7 @@ func (e *ForbiddenError) Error() string {
 }
 
 // Permit returns a [*ForbiddenError] unless this director may run the command of a check.
-func (o *Options) Permit(s *ScriptCheck) error {
+func (o *Options) Permit(s *checks.Script) error {
 	program, _, _ := strings.Cut(s.Command, "\n")
 	switch {
 	case !o.Scripts:
@@ -118,7 +119,7 @@ func readCommands(r *conf.Reader, list conf.At[[]conf.At[rawCommand]]) Commands 
 	out := noCommands
 	for i, w := range list.V {
 		in := r.In("script_commands[%d]", i)
-		s := ScriptCheck{Command: strings.Join(w.V.Command.Texts(), "\n"), User: in.String(w.V.User, DefaultScriptUser)}
+		s := checks.Script{Command: strings.Join(w.V.Command.Texts(), "\n"), User: in.String(w.V.User, checks.DefaultScriptUser)}
 		switch {
 		case len(w.V.Command) == 0:
 			in.Errorf(w.Pos, "command", "is required: the program and its arguments, such as [/usr/local/bin/check, --quick]")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -33,13 +34,14 @@ func DescribePath(d *ipvs.Destination) string {
 
 // PathChecks returns the checks that must pass for a path to work: the checks of s, and one more if none expects a reply on that path.
 // conclusive is false if no check does, which can only happen without TCP or a port.
-func (s *Service) PathChecks(d *ipvs.Destination) (checks []Check, conclusive bool) {
+func (s *Service) PathChecks(d *ipvs.Destination) (list []Check, conclusive bool) {
 	onPath := func(c Check) bool {
 		switch {
 		case c.Kind == CheckTunnel:
 			return d.Forward == ipvs.Tunnel
 		case d.Forward == ipvs.Masq:
-			return !c.ReplyOptional && c.Kind != CheckICMP && (c.Port == 0 || c.Port == d.Port)
+			samePort := c.Port == 0 || c.Port == d.Port
+			return !c.ReplyOptional && c.Kind != checks.ICMP && samePort
 		}
 		return !c.ReplyOptional && c.Path == PathVIP
 	}
@@ -49,7 +51,7 @@ func (s *Service) PathChecks(d *ipvs.Destination) (checks []Check, conclusive bo
 		return s.Checks, true
 	case d.Forward == ipvs.Tunnel && s.VIP().IsValid():
 	case s.Transport() == ipvs.TCP && s.FirstPort() != 0:
-		extra.Kind = CheckTCP
+		extra.Kind = checks.TCP
 	default:
 		return s.Checks, false
 	}

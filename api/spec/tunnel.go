@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -17,7 +18,7 @@ type Tunnel struct {
 
 // CheckTunnel is the type of the check that directors add to a pool with a tunnel if no configured check passes through it. It sends a SYN
 // to the VIP, accepts any reply, and never completes a connection. Files cannot contain it.
-const CheckTunnel CheckKind = "tunnel"
+const CheckTunnel checks.Kind = "tunnel"
 
 // String returns the type of a tunnel as in a file: ipip, gue or gre.
 func (t Tunnel) String() string {
@@ -58,8 +59,9 @@ func (s *Service) addTunnelCheck() {
 }
 
 func (s *Service) tunnelCheck() Check {
-	return Check{Kind: CheckTunnel, Path: PathVIP, Interval: DefaultCheckInterval, Fast: DefaultCheckFast,
-		Timeout: DefaultCheckTimeout, Rise: DefaultRise, Fall: DefaultFall, ReplyOptional: s.Transport() != ipvs.TCP}
+	return Check{Check: checks.Check{Kind: CheckTunnel, Interval: checks.DefaultInterval, Fast: checks.DefaultFast,
+		Timeout: checks.DefaultTimeout, Rise: checks.DefaultRise, Fall: checks.DefaultFall,
+		ReplyOptional: s.Transport() != ipvs.TCP}, Path: PathVIP}
 }
 
 // MixedFamilies returns a warning if s has a real server in the other address family, which the kernel cannot combine with connection

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // Users is a list of user names, separated by spaces.
@@ -29,7 +30,7 @@ func (o *Options) rejectScripts(s *Service) string {
 	}
 	for i := range s.Checks {
 		c := &s.Checks[i]
-		if c.Kind != CheckScript {
+		if c.Kind != checks.ScriptKind {
 			continue
 		}
 		if !o.Scripts {

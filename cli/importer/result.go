@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -126,7 +127,7 @@ func (r *Result) scriptUsers() []string {
 	var users []string
 	for i := range r.Services {
 		for _, c := range r.Services[i].Checks {
-			if c.Kind == spec.CheckScript {
+			if c.Kind == checks.ScriptKind {
 				users = append(users, c.Script.User)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/healthcheck"
-	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // Agent is the status that the agent of a real server reports, and whether its heartbeats arrive.
@@ -71,7 +71,7 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 			for _, t := range svc.targets[j] {
 				e.followAgent(t, &was, &is, now)
 				// After a restart, a program may listen before it can serve, so a rare check must not miss that it was gone.
-				if listensAgain || (stopsListening && t.Check.Interval > spec.DefaultCheckInterval) {
+				if listensAgain || (stopsListening && t.Check.Interval > checks.DefaultInterval) {
 					e.hurry(t, now)
 				}
 			}
@@ -129,7 +129,7 @@ func (t *target) timeout() time.Duration {
 		return min(t.Check.Timeout, silentTimeout+t.slack)
 	}
 	if t.fenced && !down && !t.patient {
-		return min(t.Check.Timeout, spec.DefaultCheckTimeout)
+		return min(t.Check.Timeout, checks.DefaultTimeout)
 	}
 	return t.timeoutBeforeReset()
 }
@@ -137,7 +137,7 @@ func (t *target) timeout() time.Duration {
 // wasCutShort reports whether a probe got through a suspected fence, or to a host that seemed lost, and then had less than its timeout.
 // Its result does not count.
 func (t *target) wasCutShort(r *result, now time.Time) bool {
-	shortened := t.fenced && !t.patient && t.Check.Timeout > spec.DefaultCheckTimeout
+	shortened := t.fenced && !t.patient && t.Check.Timeout > checks.DefaultTimeout
 	shortened = shortened || t.timeoutBeforeReset() < t.Check.Timeout
 	return shortened && isStalled(r.err) && now.Sub(r.began) < t.Check.Timeout
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // hostProbeInterval is the time between two probes of a host while neither its checks nor its agent show that it runs.
@@ -12,8 +13,8 @@ const hostProbeInterval = time.Second
 
 // hostCheck asks the kernel of a real server for any reply at the port of the service. The checks of a service cannot show that a host is
 // lost if they run a script, or use a port that a firewall blocks. It runs on demand, so its own intervals are long.
-var hostCheck = spec.Check{Kind: spec.CheckHost, Path: spec.PathRIP, Interval: 24 * time.Hour, Fast: 24 * time.Hour,
-	Timeout: hostProbeInterval, Rise: 1, Fall: 1}
+var hostCheck = spec.Check{Check: checks.Check{Kind: spec.CheckHost, Interval: 24 * time.Hour, Fast: 24 * time.Hour,
+	Timeout: hostProbeInterval, Rise: 1, Fall: 1}, Path: spec.PathRIP}
 
 // hostTargets returns the target of [hostCheck] for each real server; nil if the loss of a host has no effect of its own.
 func (e *Engine) hostTargets(s *spec.Service, now time.Time) (out []*target) {
@@ -46,7 +47,7 @@ func (c *confirmation) isLost(j int) bool {
 
 // showsHost reports whether the last result of t proves that the host of its server runs.
 func (t *target) showsHost() bool {
-	return t.history.answered && t.Check.Kind != spec.CheckScript && !t.Check.ReplyOptional
+	return t.history.answered && t.Check.Kind != checks.ScriptKind && !t.Check.ReplyOptional
 }
 
 // lostSince returns the start of the probes of server j that its host has not answered.
@@ -88,10 +89,10 @@ func (t *target) timeoutBeforeReset() time.Duration {
 // showsHandshake reports whether a check can distinguish a slow program from a lost host.
 func showsHandshake(c *spec.Check) bool {
 	switch c.Kind {
-	case spec.CheckScript, spec.CheckUDP:
+	case checks.ScriptKind, checks.UDP:
 		return false
-	case spec.CheckDNS:
-		return c.OverTCP
+	case checks.DNS:
+		return c.OverTCP()
 	default:
 		return true
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // onePod is a Prober for which only the server with one number has a weight.
@@ -127,7 +128,7 @@ func TestUrgentProbesAreNotPostponed(t *testing.T) {
 			e := New(Options{})
 			e.budget.load = ProbeLoad{Limit: maxSourceProbes, Factor: 1, IdleFactor: 30}
 			x := &target{track: Track{State: Up}, limited: true, idle: true, queued: true}
-			x.Check, x.began, x.due = &spec.Check{Interval: time.Second}, now.Add(-29*time.Second), now.Add(c.due)
+			x.Check, x.began, x.due = &spec.Check{Check: checks.Check{Interval: time.Second}}, now.Add(-29*time.Second), now.Add(c.due)
 			c.event(e, x)
 			if got := e.postpones(x, now.Add(2*maxLag)); got != c.postponed {
 				t.Errorf("postponed: %t, want %t", got, c.postponed)

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -38,7 +39,7 @@ func (n *network) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (in
 	}
 	takes := time.Duration(0)
 	switch {
-	case state == 's' && t.Check.Kind == spec.CheckScript:
+	case state == 's' && t.Check.Kind == checks.ScriptKind:
 		state = 'r'
 	case state == 's', state == 'f', state == 'h', t.Check.HTTP.URI == "/filtered":
 		takes = time.Hour
@@ -53,7 +54,7 @@ func (n *network) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (in
 		return healthcheck.AsConfigured, &healthcheck.TimeoutError{t.Check.Timeout}
 	case <-time.After(takes):
 	}
-	if (state == 'c' || state == 'n') && t.Check.Kind != spec.CheckICMP {
+	if (state == 'c' || state == 'n') && t.Check.Kind != checks.ICMP {
 		return healthcheck.AsConfigured, &healthcheck.ReplyError{&healthcheck.RejectedError{errors.New("connection refused")}}
 	}
 	if state == 'r' || t.Check.HTTP.URI == "/typo" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -207,7 +208,7 @@ func TestTimeoutBeforeReset(t *testing.T) {
 		"the server is late":        {func(x *target) { x.late = true }, whole},
 		"another rule resets it":    {func(x *target) { x.delaysReset = false }, whole},
 		"a short probe got through": {func(x *target) { x.patient = true }, whole},
-		"it has no handshake":       {func(x *target) { x.Check.Kind = spec.CheckUDP }, whole},
+		"it has no handshake":       {func(x *target) { x.Check.Kind = checks.UDP }, whole},
 	} {
 		s := newScene(t, "checks: {type: http, timeout: 8s}", errSilent)
 		s.first.delaysReset, s.first.began = true, s.now.Add(resetGrace-3*time.Second)

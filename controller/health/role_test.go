@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 func TestCauseOfACheckThatSelectsARole(t *testing.T) {
@@ -25,7 +26,7 @@ func TestCauseOfACheckThatSelectsARole(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			role := &target{track: Track{State: Down}}
-			role.Check = &spec.Check{SelectsRole: true, Fall: 2}
+			role.Check = &spec.Check{Check: checks.Check{SelectsRole: true, Fall: 2}}
 			for _, err := range c.results {
 				role.recordCause(err)
 			}

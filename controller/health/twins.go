@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/conf/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -27,7 +28,7 @@ type twinKey struct {
 
 // twinKey returns the key of s. ok is false if its probes may depend on more than its checks and real servers.
 func (e *Engine) twinKey(s *spec.Service) (k twinKey, ok bool) {
-	usesVIP := func(c spec.Check) bool { return c.Path != spec.PathRIP || c.Kind == spec.CheckScript }
+	usesVIP := func(c spec.Check) bool { return c.Path != spec.PathRIP || c.Kind == checks.ScriptKind }
 	if len(s.RealServers) == 0 || len(s.Checks) == 0 {
 		return k, false
 	}

@@ -25,7 +25,7 @@ func (v proxyHeader) Greeting(from, to netip.AddrPort) []byte {
 
 // probe checks a real server of a pool once, in the same way as directors check the real servers of services.
 func probe(ctx context.Context, server netip.AddrPort, c *distconf.Check) error {
-	check := spec.CheckOf(&c.Check)
+	check := spec.Check{Check: c.Check}
 	check.Path, check.Bind = spec.PathRIP, c.Bind
 	if c.Socket != "" {
 		p := prober.Prober{Greeter: probers[c.SendProxy].Greeter, Socket: c.Socket}

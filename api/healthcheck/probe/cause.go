@@ -14,6 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // progress records how far a probe got. HTTP transports dial in their own goroutines.
@@ -27,10 +28,10 @@ type progress struct {
 // overTCP reports whether a check opens a TCP connection to a program.
 func overTCP(c *spec.Check) bool {
 	switch c.Kind {
-	case spec.CheckUDP, spec.CheckICMP, spec.CheckScript, spec.CheckTunnel, spec.CheckHost:
+	case checks.UDP, checks.ICMP, checks.ScriptKind, spec.CheckTunnel, spec.CheckHost:
 		return false
 	default:
-		return c.Kind != spec.CheckDNS || c.OverTCP
+		return c.Kind != checks.DNS || c.OverTCP()
 	}
 }
 

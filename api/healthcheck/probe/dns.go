@@ -34,7 +34,7 @@ func (w *wire) dns(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.OverTCP {
+	if c.OverTCP() {
 		return w.dnsOverTCP(ctx, b, &query)
 	}
 	return w.datagram(ctx, b, func(answer []byte) (bool, error) { return dnsAnswer(answer, &query) })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -15,7 +16,8 @@ func TestResponseBeforeRequest(t *testing.T) {
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
 		_, _ = io.Copy(io.Discard, c)
 	}).Addr().(*net.TCPAddr).AddrPort()
-	target := healthcheck.Target{Check: spec.Check{Kind: spec.CheckHTTP, HTTP: withDefaults(spec.HTTPCheck{})}, Place: spec.Place{To: server}}
+	target := healthcheck.Target{Check: spec.Check{Check: checks.Check{Kind: checks.HTTP, HTTP: withDefaults(checks.Request{})}},
+		Place: spec.Place{To: server}}
 	for range 500 {
 		if _, err := new(Prober).Probe(t.Context(), target, 0); err != nil {
 			t.Fatal(err)

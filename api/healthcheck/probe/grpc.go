@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // The gRPC health protocol (grpc/doc/health-checking.md, health.proto) consists of one request and one response with a single field each.
@@ -29,7 +29,7 @@ var servingStatus = []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNO
 func (w *wire) grpc(ctx context.Context) error {
 	scheme := "http"
 	protocols := new(http.Protocols)
-	if w.target.Check.Kind == spec.CheckGRPCS {
+	if w.target.Check.Kind == checks.GRPCS {
 		scheme = "https"
 		protocols.SetHTTP2(true)
 	} else {

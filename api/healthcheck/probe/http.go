@@ -12,6 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // maxHeader is the maximum size of a response header, in bytes.
@@ -43,7 +44,7 @@ func (w *wire) http(ctx context.Context) (int, error) {
 	weight, reply, err := evaluate(h, resp)
 	healthcheck.SetReply(ctx, reply)
 	if err == nil && weight != 0 && h.Body == "" && w.socket != "" { // otherwise the program could fail to write the rest, and log that
-		_, _ = io.CopyN(io.Discard, resp.Body, spec.MaxBody)
+		_, _ = io.CopyN(io.Discard, resp.Body, checks.MaxBody)
 	}
 	return weight, err
 }
@@ -63,7 +64,7 @@ func newRequest(c *spec.Check, host string) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Kind == spec.CheckHTTPS {
+	if c.Kind == checks.HTTPS {
 		u.Scheme = "https"
 	}
 	req := &http.Request{Method: c.HTTP.Method, URL: u, Host: c.HTTP.Host, Header: http.Header{"User-Agent": {"drover-check"}}, Close: true}
@@ -77,7 +78,7 @@ func newRequest(c *spec.Check, host string) (*http.Request, error) {
 
 // evaluate compares a response with the one that a check expects. It returns the weight that the response assigns, and its status if
 // that is accepted.
-func evaluate(h *spec.HTTPCheck, resp *http.Response) (weight int, reply string, err error) {
+func evaluate(h *checks.Request, resp *http.Response) (weight int, reply string, err error) {
 	weight, err = headerWeight(h.WeightHeader, resp.Header.Values(h.WeightHeader))
 	switch {
 	case err != nil:
@@ -106,7 +107,7 @@ func headerWeight(name string, values []string) (int, error) {
 
 // matchBody returns an error unless the start of the body matches a regular expression.
 func matchBody(expr string, resp *http.Response) error {
-	body, err := io.ReadAll(io.LimitReader(resp.Body, spec.MaxBody))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, checks.MaxBody))
 	if err != nil {
 		return err
 	}
@@ -121,7 +122,7 @@ func matchBody(expr string, resp *http.Response) error {
 	return nil
 }
 
-func expected(h *spec.HTTPCheck, status int) bool {
+func expected(h *checks.Request, status int) bool {
 	for _, r := range h.Statuses() {
 		if r[0] <= status && status <= r[1] {
 			return true

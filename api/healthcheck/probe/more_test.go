@@ -24,6 +24,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -284,9 +285,9 @@ func script(t *testing.T, text string) string {
 }
 
 // runScript runs a script as the user of the test.
-func runScript(t *testing.T, timeout time.Duration, text string, change func(*spec.ScriptCheck)) (weight int, reason string) {
+func runScript(t *testing.T, timeout time.Duration, text string, change func(*checks.Script)) (weight int, reason string) {
 	t.Helper()
-	c := spec.Check{Kind: spec.CheckScript, Timeout: timeout, Script: spec.ScriptCheck{Command: script(t, text) + "\na b"}}
+	c := spec.Check{Check: checks.Check{Kind: checks.ScriptKind, Timeout: timeout, Script: checks.Script{Command: script(t, text) + "\na b"}}}
 	self, err := user.LookupId(strconv.Itoa(os.Getuid()))
 	if err != nil {
 		t.Fatal(err)
@@ -305,10 +306,10 @@ func runScript(t *testing.T, timeout time.Duration, text string, change func(*sp
 }
 
 func TestScript(t *testing.T) {
-	dynamic := func(s *spec.ScriptCheck) { s.Dynamic, s.Min, s.Max = true, 5, 20 }
+	dynamic := func(s *checks.Script) { s.Dynamic, s.Min, s.Max = true, 5, 20 }
 	for _, tc := range []struct {
 		text   string
-		change func(*spec.ScriptCheck)
+		change func(*checks.Script)
 		weight int
 		reason string
 	}{
@@ -323,15 +324,17 @@ func TestScript(t *testing.T) {
 		{`exit 12`, dynamic, 10, ""},
 		{`exit 2`, dynamic, 5, ""},
 		{`exit 255`, dynamic, 20, ""},
-		{``, func(s *spec.ScriptCheck) { s.Command = "/nowhere/at/all" }, healthcheck.AsConfigured, "fork/exec /nowhere/at/all: no such file or directory"},
-		{``, func(s *spec.ScriptCheck) { s.User = "nobody-at-all" }, healthcheck.AsConfigured, "user: unknown user nobody-at-all"},
+		{``, func(s *checks.Script) { s.Command = "/nowhere/at/all" }, healthcheck.AsConfigured,
+			"fork/exec /nowhere/at/all: no such file or directory"},
+		{``, func(s *checks.Script) { s.User = "nobody-at-all" }, healthcheck.AsConfigured, "user: unknown user nobody-at-all"},
 	} {
 		if w, reason := runScript(t, 10*time.Second, tc.text, tc.change); w != tc.weight || reason != tc.reason {
 			t.Errorf("%s: got %d, %q, want %d, %q", tc.text, w, reason, tc.weight, tc.reason)
 		}
 	}
 	if os.Getuid() == 0 {
-		if _, reason := runScript(t, 10*time.Second, `id -un; exit 1`, func(s *spec.ScriptCheck) { s.User = "nobody" }); reason != "exit status 1: nobody" {
+		asNobody := func(s *checks.Script) { s.User = "nobody" }
+		if _, reason := runScript(t, 10*time.Second, `id -un; exit 1`, asNobody); reason != "exit status 1: nobody" {
 			t.Errorf("as nobody: %q", reason)
 		}
 	}

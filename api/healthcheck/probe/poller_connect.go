@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/healthcheck/dnat"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // firstUnprivileged is the lowest port that the kernel may choose as a source.
@@ -43,7 +44,7 @@ func (l *Poller) supports(p *healthcheck.Polled) bool {
 	case p.Target.Place.Via.Addr.IsValid() && (p.Mark != 0 || l.prober.NAT == nil):
 		return false
 	}
-	return c.Kind == spec.CheckHTTP || c.Kind == spec.CheckTCP && c.Steps == ""
+	return c.Kind == checks.HTTP || (c.Kind == checks.TCP && c.Steps == "")
 }
 
 // Start implements [healthcheck.Poller]. After any error on this host, it leaves the probe to the Prober, which reports or avoids it.
@@ -52,7 +53,7 @@ func (l *Poller) Start(p *healthcheck.Polled) bool {
 		return false
 	}
 	a := &attempt{Polled: p, started: time.Now()}
-	if p.Target.Check.Kind == spec.CheckHTTP && !a.prepareRequest() {
+	if p.Target.Check.Kind == checks.HTTP && !a.prepareRequest() {
 		return false
 	}
 	to, mark := p.Target.Place.To, p.Mark
@@ -102,7 +103,7 @@ func (a *attempt) configure(to netip.Addr, mark uint32) bool {
 	}
 	a.port, a.freePort = a.nat.TakePort()
 	source := netip.AddrPortFrom(from, a.port)
-	if a.Target.Check.Kind == spec.CheckTCP && a.socket.bind(source) == 0 { // its reset leaves no TIME_WAIT that would block the port
+	if a.Target.Check.Kind == checks.TCP && a.socket.bind(source) == 0 { // its reset leaves no TIME_WAIT that would block the port
 		return true
 	}
 	_ = a.socket.setOption(unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
@@ -114,7 +115,7 @@ func (l *Poller) established(a *attempt, events uint32, absent time.Duration) {
 	var errno unix.Errno
 	if events&(unix.EPOLLERR|unix.EPOLLHUP) != 0 {
 		errno = a.socket.pendingError()
-		if a.Target.Check.Kind == spec.CheckTCP && resetAfterAccept(errno) {
+		if a.Target.Check.Kind == checks.TCP && resetAfterAccept(errno) {
 			errno = 0
 		}
 	}
@@ -128,7 +129,7 @@ func (l *Poller) established(a *attempt, events uint32, absent time.Duration) {
 		return
 	}
 	a.connected = true
-	if a.Target.Check.Kind == spec.CheckTCP {
+	if a.Target.Check.Kind == checks.TCP {
 		a.socket.resetOnClose() // see [wire.tcp]
 		l.finish(a, healthcheck.AsConfigured, nil)
 		return

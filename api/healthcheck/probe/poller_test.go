@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 	"github.com/drover-lb/drover/ipvs"
@@ -142,20 +143,20 @@ func scripted(t *testing.T, parts []string) (address netip.AddrPort, requests fu
 
 func TestPollerHasTheResultsOfProberForHTTP(t *testing.T) {
 	const ok, chunked = "HTTP/1.1 200 OK\r\n", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-	body, weighted := spec.HTTPCheck{Body: "ready$"}, spec.HTTPCheck{WeightHeader: "X-Weight"}
+	body, weighted := checks.Request{Body: "ready$"}, checks.Request{WeightHeader: "X-Weight"}
 	var slow sync.WaitGroup
 	defer slow.Wait()
 	for name, c := range map[string]struct {
-		check  spec.HTTPCheck
+		check  checks.Request
 		parts  []string
 		want   string // in the outcome
 		polled bool   // the Poller must not need the Prober
 	}{
 		"plain":          {parts: []string{ok + "Content-Length: 2\r\n\r\nok"}, want: `up, weight 1, reply "200"`, polled: true},
-		"request":        {spec.HTTPCheck{URI: "/a?b", Host: "x", Headers: "A: 1\nA: 2\nUser-Agent: x"}, []string{ok + "\r\n"}, "up", true},
-		"post":           {spec.HTTPCheck{Method: "POST"}, []string{ok + "\r\n"}, "up", true},
-		"head":           {spec.HTTPCheck{Method: "HEAD", Body: "^$"}, []string{ok + "Content-Length: 9\r\n\r\n", stall}, "up", true},
-		"invalid header": {check: spec.HTTPCheck{Headers: "A B: 1"}, want: "invalid header"},
+		"request":        {checks.Request{URI: "/a?b", Host: "x", Headers: "A: 1\nA: 2\nUser-Agent: x"}, []string{ok + "\r\n"}, "up", true},
+		"post":           {checks.Request{Method: "POST"}, []string{ok + "\r\n"}, "up", true},
+		"head":           {checks.Request{Method: "HEAD", Body: "^$"}, []string{ok + "Content-Length: 9\r\n\r\n", stall}, "up", true},
+		"invalid header": {check: checks.Request{Headers: "A B: 1"}, want: "invalid header"},
 		"status":         {body, []string{"HTTP/1.0 503 No\r\n\r\n", stall}, `"bad_reply": status 503`, true},
 		"redirect":       {parts: []string{"HTTP/1.1 302 Found\r\nLocation: /\r\n\r\n"}, want: `"302"`, polled: true},
 		"endless body":   {parts: []string{chunked, stall}, want: "up", polled: true},
@@ -169,7 +170,7 @@ func TestPollerHasTheResultsOfProberForHTTP(t *testing.T) {
 		"many chunks":    {body, []string{chunked, "2\r\nre\r", "\n3", "\r\nady\r\n", "0\r\n", "A: b\r\n", "\r\n", stall}, "up", false},
 		"bad chunk":      {body, []string{chunked + "x\r\n", stall}, "down", false},
 		"long body":      {body, []string{ok + "\r\n" + strings.Repeat("x", 40<<10) + "ready"}, "up", false},
-		"too long body":  {body, []string{ok + "\r\n" + strings.Repeat("x", spec.MaxBody) + "ready"}, "do not match", false},
+		"too long body":  {body, []string{ok + "\r\n" + strings.Repeat("x", checks.MaxBody) + "ready"}, "do not match", false},
 		"short body":     {body, []string{ok + "Content-Length: 9\r\n\r\nready"}, "closed without an answer", false},
 		"reset body":     {body, []string{ok + "\r\nready", reset}, "connection reset", false},
 		"stalled body":   {body, []string{ok + "\r\nready", stall}, `reply "200", replied false, cause "timeout"`, true},
@@ -186,7 +187,7 @@ func TestPollerHasTheResultsOfProberForHTTP(t *testing.T) {
 	} {
 		slow.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				check := spec.Check{Kind: spec.CheckHTTP, Timeout: 20 * time.Second, HTTP: withDefaults(c.check)}
+				check := spec.Check{Check: checks.Check{Kind: checks.HTTP, Timeout: 20 * time.Second, HTTP: withDefaults(c.check)}}
 				if strings.Contains(c.want, "timeout") {
 					check.Timeout = time.Second
 				}
@@ -210,14 +211,14 @@ func TestPollerHasTheResultsOfProberForHTTP(t *testing.T) {
 	}
 }
 
-func withDefaults(h spec.HTTPCheck) spec.HTTPCheck {
+func withDefaults(h checks.Request) checks.Request {
 	if h.Method == "" {
 		h.Method = "GET"
 	}
 	if h.URI == "" {
 		h.URI = "/"
 	}
-	h.Status = spec.DefaultStatus
+	h.Status = checks.DefaultStatus
 	return h
 }
 
@@ -241,7 +242,7 @@ func TestPollerHasTheResultsOfProberForTCP(t *testing.T) {
 		{nettest.Free(t), netip.Addr{}, `replied true, cause "refused": connection refused`},
 		{open, netip.IPv6Loopback(), "down"},
 	} {
-		check := spec.Check{Kind: spec.CheckTCP, Timeout: 20 * time.Second, Bind: c.bind}
+		check := spec.Check{Check: checks.Check{Kind: checks.TCP, Timeout: 20 * time.Second}, Bind: c.bind}
 		poller := newCountingPoller(t, new(Prober))
 		want := outcome(t, health.Options{Prober: new(Prober)}, check, c.server)
 		got := outcome(t, health.Options{Prober: poller.prober, Poller: poller}, check, c.server)
@@ -264,7 +265,7 @@ func TestPollerFollowsSilentAgent(t *testing.T) {
 		_, _ = io.Copy(io.Discard, c)
 	}).Addr().(*net.TCPAddr).AddrPort()
 	poller := newCountingPoller(t, new(Prober))
-	check := spec.Check{Kind: spec.CheckHTTP, Timeout: time.Hour, HTTP: withDefaults(spec.HTTPCheck{})}
+	check := spec.Check{Check: checks.Check{Kind: checks.HTTP, Timeout: time.Hour, HTTP: withDefaults(checks.Request{})}}
 	e, await := startEngine(t, health.Options{Prober: poller.prober, Poller: poller}, serviceWith(check, server))
 	<-asked
 	e.SetAgents(map[netip.Addr]health.Agent{server.Addr(): {Late: true, Silent: true}})
@@ -298,7 +299,7 @@ func TestPollerWithManyServers(t *testing.T) {
 			servers = append(servers, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 1, byte(i + 1)}), port))
 		}
 		poller := newCountingPoller(t, new(Prober))
-		check := spec.Check{Kind: spec.CheckHTTP, Timeout: 20 * time.Second, HTTP: withDefaults(spec.HTTPCheck{})}
+		check := spec.Check{Check: checks.Check{Kind: checks.HTTP, Timeout: 20 * time.Second, HTTP: withDefaults(checks.Request{})}}
 		_, await := startEngine(t, health.Options{Prober: poller.prober, Poller: poller, InFlight: 100}, serviceWith(check, servers...))
 		for k, v := range await() {
 			if v.State != health.Up {
@@ -316,8 +317,8 @@ func TestPollerDoesNotBlameServerForOwnDelay(t *testing.T) {
 	server, _ := scripted(t, []string{"HTTP/1.1 200 OK\r\n\r\n"})
 	poller := newCountingPoller(t, new(Prober))
 	defer poller.Close()
-	for _, kind := range []spec.CheckKind{spec.CheckTCP, spec.CheckHTTP} {
-		check := spec.Check{Kind: kind, HTTP: withDefaults(spec.HTTPCheck{})}
+	for _, kind := range []checks.Kind{checks.TCP, checks.HTTP} {
+		check := spec.Check{Check: checks.Check{Kind: kind, HTTP: withDefaults(checks.Request{})}}
 		p := &healthcheck.Polled{Target: healthcheck.Target{Check: check, Place: spec.Place{To: server}}, Deadline: time.Now().Add(-time.Second)}
 		if !poller.Start(p) {
 			t.Fatal("not started")

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck/dnat"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/internal/phrase"
 )
@@ -71,7 +72,7 @@ func (p *Prober) Probe(ctx context.Context, t healthcheck.Target, mark uint32) (
 	}
 	blameTunnel := w.watchTunnel(ctx)
 	weight, err = w.run(ctx)
-	if t.Check.Kind == spec.CheckUDP && t.Check.ReplyOptional {
+	if t.Check.Kind == checks.UDP && t.Check.ReplyOptional {
 		silent := errors.Is(err, errSilence)
 		err = p.refusals.filter(t, err, time.Now())
 		if silent && err == nil {
@@ -130,23 +131,23 @@ func (w *wire) run(ctx context.Context) (weight int, err error) {
 	switch t.Check.Kind {
 	case spec.CheckTunnel, spec.CheckHost:
 		err = w.syn(ctx)
-	case spec.CheckTCP:
+	case checks.TCP:
 		err = w.tcp(ctx)
-	case spec.CheckTLS:
+	case checks.TLS:
 		err = w.tls(ctx)
-	case spec.CheckHTTP, spec.CheckHTTPS:
+	case checks.HTTP, checks.HTTPS:
 		weight, err = w.http(ctx)
-	case spec.CheckGRPC, spec.CheckGRPCS:
+	case checks.GRPC, checks.GRPCS:
 		err = w.grpc(ctx)
-	case spec.CheckDNS:
+	case checks.DNS:
 		err = w.dns(ctx)
-	case spec.CheckUDP:
+	case checks.UDP:
 		err = w.udp(ctx)
-	case spec.CheckSMTP:
+	case checks.SMTP:
 		err = w.smtp(ctx)
-	case spec.CheckICMP:
+	case checks.ICMP:
 		err = w.icmp(ctx)
-	case spec.CheckScript:
+	case checks.ScriptKind:
 		weight, err = w.script(ctx)
 	default:
 		err = fmt.Errorf("unknown check type %q", t.Check.Kind)
@@ -182,7 +183,7 @@ func (w *wire) dial(ctx context.Context, network string) (net.Conn, error) {
 	c, err := w.connect(ctx, network)
 	if err == nil && network == "tcp" {
 		w.progress.connected.Store(true)
-		if kind := w.target.Check.Kind; kind == spec.CheckGRPC || kind == spec.CheckGRPCS {
+		if kind := w.target.Check.Kind; kind == checks.GRPC || kind == checks.GRPCS {
 			c = closeWatcher{c, w.progress}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -76,7 +77,7 @@ func TestHTTP(t *testing.T) {
 		case "/moved":
 			http.Redirect(w, r, "/echo", http.StatusFound)
 		case "/large":
-			_, _ = w.Write(make([]byte, 2*spec.MaxBody))
+			_, _ = w.Write(make([]byte, 2*checks.MaxBody))
 			fmt.Fprint(w, "end")
 		case "/header":
 			w.Header().Set("X-Long", strings.Repeat("x", 2*maxHeader))

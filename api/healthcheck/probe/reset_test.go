@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -20,7 +21,7 @@ func TestAcceptedAndReset(t *testing.T) {
 	}
 	for range 5 {
 		for _, o := range []health.Options{{Prober: new(Prober)}, {Prober: new(Prober), Poller: newCountingPoller(t, new(Prober))}} {
-			_, await := startEngine(t, o, serviceWith(spec.Check{Kind: spec.CheckTCP, Timeout: time.Minute}, servers...))
+			_, await := startEngine(t, o, serviceWith(spec.Check{Check: checks.Check{Kind: checks.TCP, Timeout: time.Minute}}, servers...))
 			for server, v := range await() {
 				if v.State != health.Up {
 					t.Fatalf("with the poller %v, %s is %s: %s", o.Poller != nil, server, v.State, v.Reason)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
@@ -16,7 +17,7 @@ func TestSetupErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	script := func(command, name string) spec.Check {
-		return spec.Check{Kind: spec.CheckScript, Script: spec.ScriptCheck{Command: command, User: name}}
+		return spec.Check{Check: checks.Check{Kind: checks.ScriptKind, Script: checks.Script{Command: command, User: name}}}
 	}
 	for _, tc := range []struct {
 		check spec.Check

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api/healthcheck"
-	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // A specification can name any path, including devices.
@@ -16,7 +16,7 @@ func TestEndlessFiles(t *testing.T) {
 	if err := unix.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, files := range []spec.TLSCheck{{CA: "/dev/zero"}, {CA: fifo}, {Cert: "/dev/zero", Key: "/dev/zero"}, {Cert: fifo, Key: fifo}} {
+	for _, files := range []checks.Handshake{{CA: "/dev/zero"}, {CA: fifo}, {Cert: "/dev/zero", Key: "/dev/zero"}, {Cert: fifo, Key: fifo}} {
 		w := wire{target: &healthcheck.Target{}}
 		w.target.Check.TLS = files
 		if _, err := w.tlsConfig(); err == nil || !strings.Contains(err.Error(), "is not a regular file") {

@@ -276,7 +276,7 @@ func (p oldProxy) startImport(t *testing.T, text string) {
 		t.Fatal(err)
 	}
 	checks := check.New(t.Context(), func(ctx context.Context, server netip.AddrPort, c *distconf.Check) error {
-		target := healthcheck.Target{Check: spec.CheckOf(&c.Check), Place: spec.Place{To: server}}
+		target := healthcheck.Target{Check: spec.Check{Check: c.Check}, Place: spec.Place{To: server}}
 		target.Check.Path = spec.PathRIP
 		_, err := new(probe.Prober).Probe(ctx, target, 0)
 		return err

@@ -67,7 +67,7 @@ func timing(n, server, virtual *Node) spec.Check {
 	if outer := inherited("retry", server, virtual); retry == nil && outer != nil {
 		retries = outer.number(1, 99, retries)
 	}
-	ch := spec.Check{Path: spec.PathRIP, Rise: 1, Fall: int(retry.number(0, 99, retries)) + 1}
+	ch := spec.Check{Check: checks.Check{Rise: 1, Fall: int(retry.number(0, 99, retries)) + 1}, Path: spec.PathRIP}
 	ch.Interval = inherited("delay_loop", n, server, virtual).seconds(20*time.Millisecond, time.Hour, time.Minute)
 	if n.Words[0] == "DNS_CHECK" {
 		delay = ch.Interval
@@ -98,17 +98,17 @@ func target(n, server *Node, d *spec.RealServer, ch *spec.Check) {
 }
 
 func (c *converter) tcp(_, _, _ *Node, ch *spec.Check) []spec.Check {
-	ch.Kind = spec.CheckTCP
+	ch.Kind = checks.TCP
 	return []spec.Check{*ch}
 }
 
 func (c *converter) ping(_, _, _ *Node, ch *spec.Check) []spec.Check {
-	ch.Kind, ch.Port = spec.CheckICMP, 0
+	ch.Kind, ch.Port = checks.ICMP, 0
 	return []spec.Check{*ch}
 }
 
 func (c *converter) smtp(n, server, _ *Node, ch *spec.Check) []spec.Check {
-	ch.Kind, ch.Helo = spec.CheckSMTP, "smtpchecker.keepalived.org"
+	ch.Kind, ch.Helo = checks.SMTP, "smtpchecker.keepalived.org"
 	if h := n.get("helo_name"); h != nil {
 		ch.Helo = h.arg(0)
 	}
@@ -140,11 +140,12 @@ func (c *converter) smtp(n, server, _ *Node, ch *spec.Check) []spec.Check {
 }
 
 func (c *converter) dns(n, _, _ *Node, ch *spec.Check) []spec.Check {
-	ch.Kind, ch.Name, ch.Record = spec.CheckDNS, spec.DefaultDNSName, spec.DefaultDNSRecord
+	ch.Kind, ch.Name, ch.Record = checks.DNS, checks.DefaultDNSName, checks.DefaultDNSRecord
 	if t := n.get("type"); t != nil {
-		if ch.Record = strings.ToUpper(t.arg(0)); !slices.Contains(spec.DNSRecords, ch.Record) {
-			t.refuse("must be one of %s; assuming %s", strings.Join(spec.DNSRecords, ", "), spec.DefaultDNSRecord)
-			ch.Record = spec.DefaultDNSRecord
+		ch.Record = strings.ToUpper(t.arg(0))
+		if !slices.Contains(checks.Records, ch.Record) {
+			t.refuse("must be one of %s; assuming %s", strings.Join(checks.Records, ", "), checks.DefaultDNSRecord)
+			ch.Record = checks.DefaultDNSRecord
 		}
 	}
 	if name := n.get("name"); name != nil {
@@ -168,7 +169,7 @@ func (c *converter) udp(n, _, _ *Node, ch *spec.Check) []spec.Check {
 	if reply != nil {
 		step.Expect = replyPattern(reply, shortest.number(0, 1000, 0), longest)
 	}
-	ch.Kind, ch.ReplyOptional, ch.Steps = spec.CheckUDP, reply == nil, checks.StepsOf(step)
+	ch.Kind, ch.ReplyOptional, ch.Steps = checks.UDP, reply == nil, checks.StepsOf(step)
 	return []spec.Check{*ch}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // http returns one check for each url.
@@ -25,14 +26,14 @@ func (c *converter) http(n, server, virtual *Node, base *spec.Check) []spec.Chec
 		}
 		u.done()
 		ch := *base
-		ch.Kind = spec.CheckHTTP
-		ch.HTTP = spec.HTTPCheck{Method: "GET", URI: path.arg(0), Status: statuses(u)}
+		ch.Kind = checks.HTTP
+		ch.HTTP = checks.Request{Method: "GET", URI: path.arg(0), Status: statuses(u)}
 		ch.SelectsRole = importer.SelectsRole(ch.HTTP.URI)
 		if h := inherited("virtualhost", u, n, server, virtual); h != nil {
 			ch.HTTP.Host = h.arg(0)
 		}
 		if n.Words[0] == "SSL_GET" {
-			ch.Kind = spec.CheckHTTPS
+			ch.Kind = checks.HTTPS
 			ch.TLS.Insecure = true // keepalived does not verify the certificate
 			if sni {
 				ch.TLS.ServerName = ch.HTTP.Host

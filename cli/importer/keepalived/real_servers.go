@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -76,14 +77,14 @@ func portless(n *Node, s *spec.Service) {
 		return
 	}
 	s.Checks = slices.DeleteFunc(s.Checks, func(ch spec.Check) bool {
-		lacks := ch.Port == 0 && ch.Kind != spec.CheckICMP && ch.Kind != spec.CheckScript
+		lacks := ch.Port == 0 && ch.Kind != checks.ICMP && ch.Kind != checks.ScriptKind
 		if lacks {
 			n.refuse("%s checks need a connect_port, as neither the virtual server nor the real servers have a port", ch.Kind)
 		}
 		return lacks
 	})
 	for i := range s.Checks {
-		if ch := &s.Checks[i]; ch.Port == 0 && ch.Kind == spec.CheckScript {
+		if ch := &s.Checks[i]; ch.Port == 0 && ch.Kind == checks.ScriptKind {
 			ch.Port = 1
 			n.approximate("port: 1 only fills the required key of the check: the program does not use it")
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // shellOnly lists words that only a shell understands. keepalived looks for a program of that name, finds none, and disables the script.
@@ -79,8 +80,8 @@ func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {
 	if argv == nil {
 		return nil
 	}
-	ch.Kind = spec.CheckScript
-	ch.Script = spec.ScriptCheck{Command: strings.Join(argv, "\n"), User: c.scriptUser(n)}
+	ch.Kind = checks.ScriptKind
+	ch.Script = checks.Script{Command: strings.Join(argv, "\n"), User: c.scriptUser(n)}
 	ch.Timeout = min(virtual.get("delay_loop").seconds(20*time.Millisecond, time.Hour, time.Minute), time.Minute)
 	if t := n.get("misc_timeout"); t != nil && t.arg(0) != "0" {
 		ch.Timeout = t.seconds(10*time.Millisecond, time.Minute, ch.Timeout)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -39,11 +40,11 @@ func (s *section) checks(svc *service) []spec.Check {
 		if !s.probe(svc, kind, word, r, &c) {
 			return nil
 		}
-		if port := s.port(r, word); c.Kind != spec.CheckICMP && (svc.Port == 0 || port != svc.RealServers[i].Port) {
+		if port := s.port(r, word); c.Kind != checks.ICMP && (svc.Port == 0 || port != svc.RealServers[i].Port) {
 			c.Port = port
 		}
-		if c.Port == 0 && svc.Port == 0 && c.Kind != spec.CheckICMP {
-			if c.Kind != spec.CheckScript {
+		if c.Port == 0 && svc.Port == 0 && c.Kind != checks.ICMP {
+			if c.Kind != checks.ScriptKind {
 				s.head.mark(importer.NotTranslated, "the servers are not checked: neither checkport nor a real server has a port")
 				return nil
 			}
@@ -102,7 +103,7 @@ func (s *section) port(r *real, word string) uint16 {
 
 // timing returns how often a check runs, and how many failures count. The defaults are ldirectord's.
 func (s *section) timing(kind string) spec.Check {
-	c := spec.Check{Path: spec.PathRIP, Rise: 1}
+	c := spec.Check{Check: checks.Check{Rise: 1}, Path: spec.PathRIP}
 	interval := last(s.global, "checkinterval")
 	if own := last(s.own, "checkinterval"); own != nil {
 		if s.text("fork", "no") == "yes" {
@@ -141,15 +142,15 @@ func (s *section) probe(svc *service, kind, word string, r *real, c *spec.Check)
 	case "negotiate":
 		return s.negotiate(svc, word, r, c)
 	case "connect":
-		c.Kind = spec.CheckTCP
+		c.Kind = checks.TCP
 		if svc.Protocol == ipvs.UDP {
-			c.Kind = spec.CheckICMP
+			c.Kind = checks.ICMP
 		}
 	case "ping":
-		c.Kind = spec.CheckICMP
+		c.Kind = checks.ICMP
 	case "external", "external-perl":
-		c.Kind = spec.CheckScript
-		c.Script = spec.ScriptCheck{User: "root", Command: s.program(svc, kind, r)}
+		c.Kind = checks.ScriptKind
+		c.Script = checks.Script{User: "root", Command: s.program(svc, kind, r)}
 	case "on", "off":
 		return false
 	default:
@@ -201,8 +202,8 @@ func (s *section) negotiate(svc *service, word string, r *real, c *spec.Check) b
 	case "http", "https":
 		s.http(word, r, c)
 	case "dns":
-		c.Kind, c.Name, c.Record = spec.CheckDNS, spec.DefaultDNSName, spec.DefaultDNSRecord
-		c.OverTCP = svc.Protocol == ipvs.TCP
+		c.Kind, c.Name, c.Record = checks.DNS, checks.DefaultDNSName, checks.DefaultDNSRecord
+		c.Transport = spec.DNSTransport("", svc.Protocol)
 		if name := strings.TrimPrefix(s.request(r), "/"); name != "" {
 			c.Name, c.Record = strings.TrimSuffix(name, ".")+".", "A"
 		}
@@ -210,7 +211,7 @@ func (s *section) negotiate(svc *service, word string, r *real, c *spec.Check) b
 			l.mark(importer.NotTranslated, "any response without an error is accepted")
 		}
 	case "smtp", "submission":
-		c.Kind, c.Helo = spec.CheckSMTP, spec.DefaultHelo
+		c.Kind, c.Helo = checks.SMTP, checks.DefaultHelo
 	default:
 		s.exchange(svc, word, r, c)
 	}
@@ -243,11 +244,11 @@ func (s *section) request(r *real) string {
 }
 
 func (s *section) http(word string, r *real, c *spec.Check) {
-	c.Kind = spec.CheckHTTP
+	c.Kind = checks.HTTP
 	if word == "https" {
-		c.Kind, c.TLS.Insecure = spec.CheckHTTPS, true
+		c.Kind, c.TLS.Insecure = checks.HTTPS, true
 	}
-	c.HTTP = spec.HTTPCheck{Method: "GET", URI: "/" + escape(strings.TrimLeft(s.request(r), "/")), Status: "200-399"}
+	c.HTTP = checks.Request{Method: "GET", URI: "/" + escape(strings.TrimLeft(s.request(r), "/")), Status: "200-399"}
 	c.SelectsRole = importer.SelectsRole(c.HTTP.URI)
 	if l := last(s.own, "httpmethod"); l != nil {
 		c.HTTP.Method = strings.ToUpper(l.text())

@@ -36,14 +36,15 @@ var overTLS = map[string]string{"imaps": "imap", "pops": "pop", "ldaps": "ldap"}
 // exchange makes a check of the services that have no type of their own.
 func (s *section) exchange(svc *service, word string, r *real, c *spec.Check) {
 	protocol := word
-	if c.Kind = spec.CheckTCP; overTLS[word] != "" {
-		protocol, c.Kind, c.TLS.Insecure = overTLS[word], spec.CheckTLS, true
+	c.Kind = checks.TCP
+	if overTLS[word] != "" {
+		protocol, c.Kind, c.TLS.Insecure = overTLS[word], checks.TLS, true
 	}
 	switch {
 	case word == "simpletcp":
 		s.simple(svc, r, c)
 	case svc.Protocol == ipvs.UDP:
-		c.Kind, c.TLS, c.ReplyOptional = spec.CheckUDP, spec.Check{}.TLS, true
+		c.Kind, c.TLS, c.ReplyOptional = checks.UDP, spec.Check{}.TLS, true
 		s.only(word, "sends a datagram, and fails only if the port is closed")
 	case dialogues[protocol] == nil:
 		s.only(word, "opens a connection")
@@ -71,7 +72,7 @@ func (s *section) simple(svc *service, r *real, c *spec.Check) {
 		step.Expect = "(?m-s)" + step.Expect // ldirectord matches each line
 	}
 	if svc.Protocol == ipvs.UDP {
-		c.Kind, c.ReplyOptional = spec.CheckUDP, step.Expect == ""
+		c.Kind, c.ReplyOptional = checks.UDP, step.Expect == ""
 		if step.Send == "" {
 			step.Send = "\n"
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -54,7 +55,7 @@ func newDatagrams(changed *difference, before counters) (w datagrams) {
 }
 
 func expectsDatagram(c spec.Check) bool {
-	return c.Kind == spec.CheckDNS || c.Kind == spec.CheckUDP && !c.ReplyOptional
+	return c.Kind == checks.DNS || (c.Kind == checks.UDP && !c.ReplyOptional)
 }
 
 // evaluate returns the new paths that have had clients, but no reply.

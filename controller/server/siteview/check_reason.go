@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -82,15 +83,15 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause healthcheck.C
 		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo, so run there: "+
 			"drover doctor --role realserver", r.Addr, svc.VIP())
 	}
-	return checkAdvice(spec.CheckKind(last.Type), cause, r.Name) + "; drover checks shows the probes"
+	return checkAdvice(checks.Kind(last.Type), cause, r.Name) + "; drover checks shows the probes"
 }
 
 // checkAdvice returns what to change after a wrong response of a server, or none. kind is "" if it is unknown.
-func checkAdvice(kind spec.CheckKind, cause healthcheck.Cause, server string) string {
+func checkAdvice(kind checks.Kind, cause healthcheck.Cause, server string) string {
 	switch {
-	case kind == spec.CheckScript:
+	case kind == checks.ScriptKind:
 		return "run the command of the check on this director as its user, and fix what it reports, or raise its timeout"
-	case cause == healthcheck.CauseBadReply && kind == spec.CheckUDP:
+	case cause == healthcheck.CauseBadReply && kind == checks.UDP:
 		return fmt.Sprintf("if the program on %s replies from another address, make it listen on the VIP; otherwise look up the error in "+
 			"its log, and if that response is normal, change %s", server, expectations[kind])
 	case cause == healthcheck.CauseBadReply:
@@ -98,7 +99,7 @@ func checkAdvice(kind spec.CheckKind, cause healthcheck.Cause, server string) st
 			cmp.Or(expectations[kind], "what the check expects"))
 	case cause == healthcheck.CauseError:
 		return fmt.Sprintf("check that %s is running, and that this director has a route to it, and the files and addresses of the check", server)
-	case kind == spec.CheckUDP, kind == spec.CheckDNS:
+	case kind == checks.UDP, kind == checks.DNS:
 		return fmt.Sprintf("let the program and the firewall of %s accept the directors; if it limits their rate, raise the interval of "+
 			"the check, and if it is slow, the timeout", server)
 	}
@@ -107,14 +108,14 @@ func checkAdvice(kind spec.CheckKind, cause healthcheck.Cause, server string) st
 }
 
 // expectations has the keys that decide whether a check accepts a response.
-var expectations = map[spec.CheckKind]string{
-	spec.CheckTCP:   "send or expect",
-	spec.CheckUDP:   "send or expect",
-	spec.CheckTLS:   "server_name, ca or expect",
-	spec.CheckHTTP:  "uri, host, status or body",
-	spec.CheckHTTPS: "uri, host, status, body, server_name or ca",
-	spec.CheckDNS:   "name or record",
-	spec.CheckSMTP:  "helo",
+var expectations = map[checks.Kind]string{
+	checks.TCP:   "send or expect",
+	checks.UDP:   "send or expect",
+	checks.TLS:   "server_name, ca or expect",
+	checks.HTTP:  "uri, host, status or body",
+	checks.HTTPS: "uri, host, status, body, server_name or ca",
+	checks.DNS:   "name or record",
+	checks.SMTP:  "helo",
 }
 
 // hasVIP reports whether the agent of a real server reports that it has the VIP of a service.

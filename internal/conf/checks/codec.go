@@ -31,9 +31,18 @@ func flag(field func(*Check) *bool, def bool) codec {
 	return codec{
 		func(r *reader, v conf.Value, key string) { *field(&r.out) = r.r.Bool(v, key, def) != def },
 		func(c *Check, _ Style) string {
-			return textUnless(strconv.FormatBool(*field(c) != def), strconv.FormatBool(def))
+			if !*field(c) {
+				return ""
+			}
+			return strconv.FormatBool(!def)
 		},
 	}
+}
+
+// quoted writes the value of a key in quotes.
+// Remnant of 0.10: its hash of a specification has "true" and "false" for two keys.
+func quoted(x codec) codec {
+	return codec{x.read, func(c *Check, s Style) string { return textUnless(x.write(c, s), "") }}
 }
 
 // duration converts a time, which is always written.

@@ -19,9 +19,9 @@ type Check struct {
 	Rise     int           // number of consecutive successes that mark a server up
 	Fall     int           // number of consecutive failures that mark it down
 
-	Request Request   // http and https
-	TLS     Handshake // tls, https and grpcs
-	Script  Script
+	HTTP   Request   // http and https
+	TLS    Handshake // tls, https and grpcs
+	Script Script
 
 	Service string // grpc and grpcs: name of the service; "" for the server as a whole
 	Name    string // dns: name to query, with a final dot
@@ -137,22 +137,22 @@ var keys = []Key{
 	{Name: "fall", Users: Everyone &^ Trackers, TrackerKey: "fall",
 		codec: timing(count(func(c *Check) *int { return &c.Fall }, DefaultFall))},
 	{Name: "selects_role", Users: Everyone &^ Trackers, TrackerKey: "selects_role",
-		codec: flag(func(c *Check) *bool { return &c.SelectsRole }, false)},
+		codec: quoted(flag(func(c *Check) *bool { return &c.SelectsRole }, false))},
 
 	{Name: "method", Kinds: requesting, Users: Everyone,
-		codec: text(func(c *Check) *string { return &c.Request.Method }, "GET", (*reader).method)},
+		codec: text(func(c *Check) *string { return &c.HTTP.Method }, "GET", (*reader).method)},
 	{Name: "uri", Kinds: requesting, Users: Everyone,
-		codec: text(func(c *Check) *string { return &c.Request.URI }, "/", (*reader).uri)},
+		codec: text(func(c *Check) *string { return &c.HTTP.URI }, "/", (*reader).uri)},
 	{Name: "host", Kinds: requesting, Users: Everyone,
-		codec: text(func(c *Check) *string { return &c.Request.Host }, "", (*reader).hostHeader)},
+		codec: text(func(c *Check) *string { return &c.HTTP.Host }, "", (*reader).hostHeader)},
 	{Name: "headers", Kinds: requesting, Users: Everyone,
 		codec: codec{(*reader).headers, writeHeaders}},
 	{Name: "status", Kinds: requesting, Users: Everyone,
 		codec: codec{(*reader).status, writeStatus}},
 	{Name: "body", Kinds: requesting, Users: Everyone,
-		codec: text(func(c *Check) *string { return &c.Request.Body }, "", (*reader).expression)},
+		codec: text(func(c *Check) *string { return &c.HTTP.Body }, "", (*reader).expression)},
 	{Name: "weight_header", Kinds: requesting, Users: Sources | SourceRole,
-		codec: text(func(c *Check) *string { return &c.Request.WeightHeader }, "", (*reader).headerName)},
+		codec: text(func(c *Check) *string { return &c.HTTP.WeightHeader }, "", (*reader).headerName)},
 
 	{Name: "service", Kinds: []Kind{GRPC, GRPCS}, Users: Everyone,
 		codec: text(func(c *Check) *string { return &c.Service }, "", (*reader).text)},
@@ -169,7 +169,7 @@ var keys = []Key{
 	{Name: "expect", Kinds: exchanging, Users: Everyone,
 		codec: text(func(c *Check) *string { return &c.Expect }, "", ofDatagram((*reader).expression))},
 	{Name: "require_reply", Kinds: []Kind{UDP}, Users: Everyone,
-		codec: flag(func(c *Check) *bool { return &c.ReplyOptional }, true)},
+		codec: quoted(flag(func(c *Check) *bool { return &c.ReplyOptional }, true))},
 	{Name: "steps", Kinds: exchanging, Users: Everyone,
 		codec: codec{(*reader).exchange, writeSteps}},
 

@@ -39,7 +39,7 @@ func Fingerprint(c *Check) string {
 		return "<nil>"
 	}
 	// Remnant of 0.10: directors compare the digests of their trackers, and 0.10 calculates them from its struct, formatted with %+v.
-	h, t, s := &c.Request, &c.TLS, &c.Script
+	h, t, s := &c.HTTP, &c.TLS, &c.Script
 	out := []string{
 		fmt.Sprintf("&{Kind:%s Interval:%s Fast:%s Timeout:%s Rise:%d Fall:%d", c.Kind, c.Interval, c.Fast, c.Timeout, c.Rise, c.Fall),
 		fmt.Sprintf("Request:{Method:%s URI:%s Host:%s Headers:%s Status:%s Body:%s WeightHeader:%s}",
@@ -77,17 +77,17 @@ func listOfLines(lines string) string {
 func writeFastInterval(c *Check, _ Style) string { return conf.FormatDuration(c.Fast) }
 
 func writeHeaders(c *Check, _ Style) string {
-	if c.Request.Headers == "" {
+	if c.HTTP.Headers == "" {
 		return ""
 	}
-	return listOfLines(c.Request.Headers)
+	return listOfLines(c.HTTP.Headers)
 }
 
 func writeStatus(c *Check, _ Style) string {
-	if c.Request.Status == DefaultStatus {
+	if c.HTTP.Status == DefaultStatus {
 		return ""
 	}
-	return "[" + strings.ReplaceAll(c.Request.Status, ",", ", ") + "]"
+	return "[" + strings.ReplaceAll(c.HTTP.Status, ",", ", ") + "]"
 }
 
 func writeProtocol(c *Check, s Style) string {
@@ -121,5 +121,5 @@ func (s *Script) formatWeight(weight uint32) string {
 }
 
 func writeServerName(c *Check, _ Style) string {
-	return textUnless(c.TLS.ServerName, HostOnly(c.Request.Host))
+	return textUnless(c.TLS.ServerName, HostOnly(c.HTTP.Host))
 }

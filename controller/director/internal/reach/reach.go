@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -206,7 +207,7 @@ func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, healthch
 	for i := range s.Services {
 		svc := &s.Services[i]
 		if !svc.Checked() || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool {
-			return c.ReplyOptional || c.Kind == spec.CheckScript || c.Kind == spec.CheckTunnel
+			return c.ReplyOptional || c.Kind == checks.ScriptKind || c.Kind == spec.CheckTunnel
 		}) {
 			continue
 		}
@@ -282,7 +283,7 @@ func (r *Checker) Absent(ctx context.Context, servers []netip.Addr) []netip.Addr
 }
 
 func respondsToPing(ctx context.Context, server netip.Addr) bool {
-	ping := healthcheck.Target{Check: spec.Check{Kind: spec.CheckICMP}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
+	ping := healthcheck.Target{Check: spec.Check{Check: checks.Check{Kind: checks.ICMP}}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
 	_, err := new(probe.Prober).Probe(ctx, ping, 0)
 	return err == nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -116,7 +117,8 @@ func TestEarlierRepliesOutsideTheSampleDoNotCount(t *testing.T) {
 // checkEvery runs the checks of [mostlyDead].
 func checkEvery(t *testing.T, interval time.Duration) (*spec.Spec, *health.Engine) {
 	t.Helper()
-	s := mostlyDead(spec.Check{Kind: spec.CheckTCP, Interval: interval, Fast: interval, Timeout: time.Second, Rise: 1, Fall: 1})
+	s := mostlyDead(spec.Check{Check: checks.Check{Kind: checks.TCP, Interval: interval, Fast: interval, Timeout: time.Second,
+		Rise: 1, Fall: 1}})
 	engine := health.New(health.Options{Prober: &probe.Prober{}})
 	engine.SetSpec(s)
 	engine.SetLead(true)

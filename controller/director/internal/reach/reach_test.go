@@ -12,6 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -41,7 +42,7 @@ func TestTargets(t *testing.T) {
 // A recent reply to a check is enough, unless the check can succeed without one.
 func TestChecksShowReachability(t *testing.T) {
 	server := ipvs.DestKey{Addr: netip.MustParseAddr("127.0.0.1"), Port: 80}
-	s := &spec.Spec{Services: []spec.Service{{Checks: []spec.Check{{Kind: spec.CheckTCP}}}}}
+	s := &spec.Spec{Services: []spec.Service{{Checks: []spec.Check{{Check: checks.Check{Kind: checks.TCP}}}}}}
 	last := func(ipvs.Key) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck] {
 		return maps.All(map[ipvs.DestKey]healthcheck.LastCheck{server: {When: time.Now(), Replied: true}})
 	}
@@ -54,7 +55,7 @@ func TestChecksShowReachability(t *testing.T) {
 	if n := len(New(Options{Offline: true}).responders(ended, list, contacts(s, last), 0, reachTimeout)); n != 0 {
 		t.Errorf("an earlier reply counts as %d responses, although another director asked for the present state", n)
 	}
-	s.Services[0].Checks[0] = spec.Check{Kind: spec.CheckUDP, ReplyOptional: true}
+	s.Services[0].Checks[0] = spec.Check{Check: checks.Check{Kind: checks.UDP, ReplyOptional: true}}
 	if n := len(new(Checker).responders(ended, list, contacts(s, last), time.Hour, reachTimeout)); n != 0 {
 		t.Errorf("silence counts as %d responses", n)
 	}

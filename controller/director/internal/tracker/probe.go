@@ -26,7 +26,7 @@ func runOnce(ctx context.Context, t *clusterconf.Tracker) error {
 	if t.AwaitClose {
 		return awaitClose(ctx, t)
 	}
-	target := healthcheck.Target{Check: spec.CheckOf(t.Check), Place: spec.Place{To: t.Target}}
+	target := healthcheck.Target{Check: spec.Check{Check: *t.Check}, Place: spec.Place{To: t.Target}}
 	target.Check.Timeout = t.Timeout
 	_, err := new(probe.Prober).Probe(ctx, target, 0)
 	return err
