@@ -190,7 +190,8 @@ func (l *leaf) locationRules(a *proxymodel.Action, to target) {
 // gets the client's host and path, as the distributor then handles its own address by default.
 func (l *leaf) defaultLocationRule(a *proxymodel.Action, to target) []proxymodel.Replacement {
 	ownHost := slices.Contains(a.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: "Host", Value: to.hostField()})
-	if strings.Contains(to.arg(0), "$") || strings.HasPrefix(to.host, distconf.SocketPrefix) || to.uri == "" && !ownHost {
+	unchanged := to.uri == "" && !ownHost
+	if strings.Contains(to.arg(0), "$") || strings.HasPrefix(to.host, distconf.SocketPrefix) || unchanged {
 		return nil
 	}
 	path := "/"

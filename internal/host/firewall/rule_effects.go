@@ -86,7 +86,8 @@ func (p *Packet) observe(c *Chain, r *Rule) {
 	if r.translates && p.TranslatedBy == nil {
 		p.TranslatedBy = r
 	}
-	if r.mark != nil && p.Mark != 0 && r.mark.changes(p.Mark) && p.Remarked == nil {
+	remarks := r.mark != nil && p.Mark != 0 && r.mark.changes(p.Mark)
+	if remarks && p.Remarked == nil {
 		p.Remarked = c
 	}
 }

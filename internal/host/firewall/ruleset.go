@@ -42,7 +42,10 @@ func (s *Ruleset) addRules(name chainName, rules ...Rule) {
 // action would require that.
 func (s *Ruleset) irrelevant(r Rule) bool {
 	needsCertainty := r.action == drop || r.action == leave || r.action == undecided
-	return s.Traced != nil && needsCertainty && r.networks != nil && !slices.ContainsFunc(r.networks, func(p netip.Prefix) bool {
+	if s.Traced == nil || r.networks == nil {
+		return false
+	}
+	return needsCertainty && !slices.ContainsFunc(r.networks, func(p netip.Prefix) bool {
 		i, _ := slices.BinarySearchFunc(s.Traced, p.Masked().Addr(), netip.Addr.Compare)
 		return i < len(s.Traced) && p.Contains(s.Traced[i])
 	})

@@ -182,7 +182,8 @@ func evaluate(chains []Chain, c *Chain, p *Packet, depth int) action {
 // follow evaluates the target of a jump from chain c. final is false if the packet continues in c.
 func follow(chains []Chain, c *Chain, r *Rule, p *Packet, fits answer, depth int) (verdict action, final bool) {
 	i := slices.IndexFunc(chains, func(x Chain) bool {
-		return x.Name == r.target && x.Table == c.Table && x.Family == c.Family && x.Tool == c.Tool
+		sameTable := x.Table == c.Table && x.Family == c.Family && x.Tool == c.Tool
+		return sameTable && x.Name == r.target
 	})
 	if i < 0 || depth == maxJumps {
 		return undecided, false
