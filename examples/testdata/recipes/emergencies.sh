@@ -56,8 +56,6 @@ majority)
 	;;
 downgrade) # $5 has the programs of the previous release
 	start_client $web
-	for n in 12 11; do on $n "sed -i 's/, shortcut: true//' /etc/drover/director.yaml; kill -HUP \$(cat /run/drover-director.pid)"; done
-	eventually on 11 '! drover status | grep shortcut'
 	for n in 12 11 13; do
 		eventually on 11 'drover status --check && ! drover status | grep behind'
 		on $n "PATH=$5:\$PATH; $(quoted '^1\. Install the new package' | head -n 1)"
