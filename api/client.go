@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -67,30 +66,6 @@ func (c *Client) Remote() bool { return c.conn.Remote() }
 // Pin makes the client stay with the first director that responds.
 func (c *Client) Pin() { c.conn.Pin() }
 
-// Document returns the specification in force.
-func (c *Client) Document(ctx context.Context) (*Document, error) {
-	out := new(Document)
-	return out, c.Do(ctx, "GET", "/v1/spec", nil, out)
-}
-
-// Services returns the state of the services.
-func (c *Client) Services(ctx context.Context) (*Services, error) {
-	out := new(Services)
-	return out, c.orTooOld(ctx, c.Do(ctx, "GET", "/v1/services", nil, out))
-}
-
-// History returns the versions of the specification, newest first, without their content.
-func (c *Client) History(ctx context.Context) (out []Entry, err error) {
-	err = c.Do(ctx, "GET", "/v1/history", nil, &out)
-	return out, err
-}
-
-// Version returns a version of the specification with its content.
-func (c *Client) Version(ctx context.Context, version string) (*Entry, error) {
-	out := new(Entry)
-	return out, c.Do(ctx, "GET", "/v1/history/"+url.PathEscape(version), nil, out)
-}
-
 // Do sends in as JSON unless it is nil, and decodes the response into out unless that is nil. ctx limits the wait. An error
 // is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [admin.Change] that a director may
 // have received, the error is always an [*Error] with its outcome. Over HTTPS, that applies to every request that changes something.
@@ -122,4 +97,10 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return admin.InferOutcome(e)
 	}
 	return e
+}
+
+// IsMissingRoute reports whether err is the response of a daemon to a route that its kind lacks.
+func IsMissingRoute(err error) bool {
+	refused, ok := errors.AsType[*admin.Error](err)
+	return ok && refused.Status == http.StatusNotFound
 }

@@ -14,7 +14,7 @@ func (d *Document) Condition() string { return cmp.Or(d.Version, admin.NoVersion
 // unless only drains are.
 func Lineage(history []Entry) []Entry {
 	if !slices.ContainsFunc(history, func(e Entry) bool { return e.Parent != "" }) {
-		return history // of a release that does not report parents
+		return history // it is empty, or was stored without parents
 	}
 	out := []Entry{history[0]}
 	for _, e := range history[1:] {
@@ -30,7 +30,7 @@ func Lineage(history []Entry) []Entry {
 // isChange reports whether the body of a request changes the specification.
 func isChange(body any) bool {
 	switch body.(type) {
-	case admin.Change, *admin.Change, admin.Revert, admin.ServerDrain, *admin.ServerDrain:
+	case admin.Change, Rollback, admin.Revert, admin.ServerDrain:
 		return !isDryRun(body)
 	}
 	return false
@@ -43,11 +43,9 @@ func isDryRun(body any) bool {
 		return c.DryRun
 	case admin.Revert:
 		return c.DryRun
-	case *admin.Change:
+	case Rollback:
 		return c.DryRun
 	case admin.ServerDrain:
-		return c.DryRun
-	case *admin.ServerDrain:
 		return c.DryRun
 	case DrainRequest:
 		return c.DryRun

@@ -1,9 +1,6 @@
 package api
 
-import (
-	"net/netip"
-	"net/url"
-)
+import "net/netip"
 
 // Source is the state of a source: the VIPs and services that a program owns.
 type Source struct {
@@ -18,15 +15,4 @@ type Source struct {
 	Epoch     uint64            `json:"epoch,omitempty" doc:"The epoch of the leader, which changes with each takeover."`
 	Directors []netip.Addr      `json:"directors,omitempty" doc:"The addresses of the directors."`
 	Networks  []netip.Prefix    `json:"networks,omitempty" doc:"The subnets of the interface on which this director serves the VIPs."`
-}
-
-// SourcePath returns the route of a source.
-func SourcePath(name string) string { return "/v1/sources/" + url.PathEscape(name) }
-
-// HistoryPath returns the route for the history of a source, or of the specification if source is "".
-func HistoryPath(source string) string {
-	if source == "" {
-		return "/v1/history"
-	}
-	return SourcePath(source) + "/history"
 }

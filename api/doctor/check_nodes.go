@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
@@ -150,12 +152,12 @@ func (f *Facts) aDirector() string {
 // readMembership asks the agent of a pool member without VIPs whether it serves distributors. It reports otherwise after a minute.
 func readMembership(f *Facts, ask askFunc) func(context.Context) (func(*Facts), error) {
 	return func(ctx context.Context) (func(*Facts), error) {
-		var agent struct {
-			Started  time.Time
-			Reported []struct{ Topic string }
+		if ask == nil || memberWithoutVIP(f) == nil {
+			return nil, nil
 		}
-		used := ask != nil && memberWithoutVIP(f) != nil && ask(ctx, agentSocket, "/v1/status", &agent) == nil &&
-			time.Since(agent.Started) > time.Minute && !slices.Contains(agent.Reported, struct{ Topic string }{"membership"})
+		agent, err := request(ctx, ask, agentSocket, api.GetAgentStatus)
+		reported := slices.ContainsFunc(agent.Reported, func(r gossip.Reported) bool { return r.Topic == "membership" })
+		used := err == nil && time.Since(agent.Started) > time.Minute && !reported
 		return func(f *Facts) { f.needsNoVIP = used }, nil
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
 )
 
@@ -15,9 +16,6 @@ type Speaker struct {
 	Failed string    `json:"-"` // why the speaker does not respond; "" if it does
 	Peers  []Session `json:"peers"`
 }
-
-// established is the state of a session in which the router has received the routes.
-const established = "established"
 
 // Session is a BGP session with a router.
 type Session struct {
@@ -88,7 +86,7 @@ func missingSessions(f *Facts) (out []Finding) {
 		p := &f.Speaker.Peers[i]
 		x := Finding{Command: f.routerFix(p)}
 		switch {
-		case p.State != established:
+		case p.State != admin.Established:
 			x.What, x.Breaks = fmt.Sprintf("there is no BGP session with router %s: %s", p.Address, cmp.Or(p.Why, p.State)), "it sends nothing to this director"
 		case p.Why == "":
 			continue
@@ -99,7 +97,7 @@ func missingSessions(f *Facts) (out []Finding) {
 		default:
 			x.What, x.Breaks = fmt.Sprintf("the BGP session with router %s is unstable: %s", p.Address, p.Why), "it often sends nothing to this director"
 		}
-		if len(f.Speakers) > 0 && (p.State != established || p.Unstable) {
+		if len(f.Speakers) > 0 && (p.State != admin.Established || p.Unstable) {
 			x.What += fmt.Sprintf("; %s on this host may have a session with it as well, and BGP allows only one between two addresses", strings.Join(f.Speakers, " and "))
 			x.Command = "${EDITOR:-vi} " + quote(f.daemon(Director).File) + "  # bgp: peers: " + p.Address.String() + ": local_address: another address of this host; or vips: announce: none"
 		}

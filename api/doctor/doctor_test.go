@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const cluster = `
@@ -167,7 +168,7 @@ func TestFaults(t *testing.T) {
 				`Fix: ${EDITOR:-vi} /etc/drover/director.yaml  # director: {interface: eth1}; ` +
 				`or for this VIP only, in vips: {address: "10.0.0.100/32", interface: eth1}`},
 		{goodDirector, func(f *Facts) {
-			f.sorryServers = []verdictProblem{{Service: "web", Server: "10.0.0.99", Text: "TEXT", Cause: "CAUSE", Fix: "FIX"}}
+			f.sorryServers = []problem.Problem{{Service: "web", Server: "10.0.0.99", Text: "TEXT", Cause: "CAUSE", Fix: "FIX"}}
 		}, `sorry-server: TEXT: CAUSE: clients of service "web" may get no response while too few real servers are up. ` +
 			`Fix on 10.0.0.99: ip -brief address; ss -lntu  # FIX`},
 		{goodDirector, func(f *Facts) {

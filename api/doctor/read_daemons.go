@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf"
@@ -178,10 +179,8 @@ func readSpec(f *Facts, ask func(ctx context.Context, socket, path string, out a
 		if ask == nil || socket == "" {
 			return nil, errors.New("this director has no socket for requests")
 		}
-		var doc struct {
-			Content string `json:"content"`
-		}
-		if err := ask(ctx, socket, "/v1/spec", &doc); err != nil {
+		doc, err := request(ctx, ask, socket, api.GetSpecification)
+		if err != nil {
 			return nil, err
 		}
 		if doc.Content == "" {
@@ -287,13 +286,13 @@ func readSpeaker(f *Facts, ask func(ctx context.Context, socket, path string, ou
 		if f.Director == nil || f.Director.BGP == nil || ask == nil || d == nil || d.PID == 0 {
 			return nil, nil
 		}
-		s := new(Speaker)
-		if err := ask(ctx, f.Director.BGP.Socket, "/v1/bgp", s); err != nil {
+		s, err := request(ctx, ask, f.Director.BGP.Socket, getSpeaker)
+		if err != nil {
 			for inner := errors.Unwrap(err); inner != nil; inner = errors.Unwrap(err) {
 				err = inner // the wrapping error mentions a director
 			}
 			s.Failed = err.Error()
 		}
-		return func(f *Facts) { f.Speaker = s }, nil
+		return func(f *Facts) { f.Speaker = &s }, nil
 	}
 }

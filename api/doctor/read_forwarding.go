@@ -12,16 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/agentconf"
-	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
-
-// askFunc is the type of [Options.Ask].
-type askFunc = func(ctx context.Context, socket, path string, out any) error
 
 // Table is the state of IPVS on a director.
 type Table struct {
@@ -129,22 +126,13 @@ func unanswered(servers []netip.Addr) (out []ipvs.Connection, err error) {
 	return out, nil
 }
 
-// askDirector requests a path from the director, if one runs with a socket.
-func (f *Facts) askDirector(ctx context.Context, ask askFunc, path string, out any) error {
-	if d := f.daemon(Director); ask == nil || d == nil || d.PID == 0 || f.Director.Director.Socket == "" {
-		return nil
-	}
-	return ask(ctx, f.Director.Director.Socket, path, out)
-}
-
 // readProblems requests what the director has concluded from the counters of real servers with masquerading.
 func readProblems(f *Facts, ask askFunc) func(context.Context) (func(*Facts), error) {
 	return func(ctx context.Context) (func(*Facts), error) {
 		if len(f.serversWith(ipvs.Masq)) == 0 {
 			return nil, nil
 		}
-		var status struct{ Problems []directorstatus.Problem }
-		err := f.askDirector(ctx, ask, "/v1/status", &status)
+		status, err := askDirector(ctx, f, ask, api.GetDirectorStatus)
 		return func(f *Facts) { f.Problems = status.Problems }, err
 	}
 }
@@ -188,32 +176,22 @@ func (f *Facts) readFittedMTUs(ctx context.Context, ask askFunc, paths []TunnelP
 	narrow := func(role Role) bool {
 		return ask != nil && slices.ContainsFunc(paths, func(p TunnelPath) bool { return p.Role == role && p.narrow() })
 	}
-	type agent struct {
-		Address netip.Addr
-		Second  netip.Addr      `json:"second_address"`
-		Fitted  admin.FittedMTU `json:"fitted_mtu"`
-	}
-	var own agent
+	var own api.RealServer
 	if narrow(RealServer) {
-		_ = ask(ctx, agentSocket, "/v1/status", &own)
+		own, _ = request(ctx, ask, agentSocket, api.GetAgentStatus)
 	}
-	var view struct {
-		Members []struct {
-			State string
-			Agent agent
-		}
-	}
+	var view api.Cluster
 	if narrow(Director) {
-		_ = f.askDirector(ctx, ask, "/v1/cluster?tables=false", &view)
+		view, _ = askDirector(ctx, f, ask, api.GetCluster, api.WithoutTables)
 	}
 	servers := make(map[netip.Addr]admin.FittedMTU)
 	for _, m := range view.Members {
-		if m.State == "alive" {
-			servers[m.Agent.Address], servers[m.Agent.Second] = m.Agent.Fitted, m.Agent.Fitted
+		if a := m.Agent; a != nil && m.State == "alive" {
+			servers[a.Address], servers[a.SecondAddress] = a.FittedMTU, a.FittedMTU
 		}
 	}
 	for i := range paths {
-		p, fitted := &paths[i], own.Fitted
+		p, fitted := &paths[i], own.FittedMTU
 		if p.Role == Director {
 			fitted = servers[p.To]
 		}
@@ -231,7 +209,8 @@ func (f *Facts) acceptedTunnels(ctx context.Context, ask askFunc) (t agentconf.T
 	case f.RealServer.Tunnels != nil:
 		t = *f.RealServer.Tunnels
 	case ask != nil && slices.ContainsFunc(f.Links, func(l Link) bool { return strings.HasPrefix(l.Name, agentconf.TunnelDevicePrefix) }):
-		if err = ask(ctx, agentSocket, "/v1/tunnels", &t); err != nil {
+		t, err = request(ctx, ask, agentSocket, api.GetTunnels)
+		if err != nil {
 			err = fmt.Errorf("the agent does not respond on %s", agentSocket)
 		}
 	}
@@ -244,10 +223,7 @@ func (f *Facts) tunnelledServers(ctx context.Context, ask askFunc) ([]netip.Addr
 	if !slices.ContainsFunc(f.services(), func(s *spec.Service) bool { return s.Tunnel.On }) {
 		return out, nil
 	}
-	var status struct {
-		Want []directorstatus.ServiceStatus
-	}
-	err := f.askDirector(ctx, ask, "/v1/status", &status)
+	status, err := askDirector(ctx, f, ask, api.GetDirectorStatus)
 	for _, s := range status.Want {
 		for _, d := range s.Servers {
 			if at, perr := netip.ParseAddrPort(d.Server); perr == nil && d.Forward == ipvs.Tunnel.String() {

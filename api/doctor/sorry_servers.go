@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/problem"
 )
-
-// verdictProblem is a problem in the verdict of a director.
-type verdictProblem struct{ Code, Severity, Service, Server, Text, Cause, Fix string }
 
 // readSorryServers requests what the active director has concluded from its echoes to sorry servers. A notice is no finding, because
 // the firewall of a working server can cause it.
@@ -18,9 +17,10 @@ func readSorryServers(f *Facts, ask askFunc) func(context.Context) (func(*Facts)
 		if !slices.ContainsFunc(f.services(), func(s *spec.Service) bool { return s.Health.Sorry.Addr.IsValid() }) {
 			return nil, nil
 		}
-		var verdict struct{ Problems []verdictProblem }
-		err := f.askDirector(ctx, ask, "/v1/verdict", &verdict)
-		found := slices.DeleteFunc(verdict.Problems, func(p verdictProblem) bool { return p.Code != "sorry_server" || p.Severity == "notice" })
+		verdict, err := askDirector(ctx, f, ask, api.GetVerdict)
+		found := slices.DeleteFunc(verdict.Problems, func(p problem.Problem) bool {
+			return p.Code != "sorry_server" || p.Severity == problem.Notice
+		})
 		return func(f *Facts) { f.sorryServers = found }, err
 	}
 }

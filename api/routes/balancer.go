@@ -34,9 +34,9 @@ type Balancer interface {
 func OfBalancer(b Balancer) Table {
 	const limits = " allow_outage and weight need the role admin; deadline_seconds and then need admin or deployer. " +
 		"For a deployer, the request fails if it would affect a service or pool outside its scope."
-	change := func(end bool) Handler {
-		return WithBody(func(ctx context.Context, in admin.ServerDrain) (*admin.Changed, error) {
-			return ServeDrain(ctx, b, admin.Drain{ServerDrain: in, End: end})
+	change := func(route api.RouteWithBody[admin.ServerDrain, *admin.Changed]) Handler {
+		return WithBody(route, func(ctx context.Context, in admin.ServerDrain) (*admin.Changed, error) {
+			return ServeDrain(ctx, b, admin.Drain{ServerDrain: in, End: route == api.UndrainServer})
 		})
 	}
 	progress := func(ctx context.Context, r *http.Request) (*admin.DrainProgress, error) {
@@ -50,8 +50,8 @@ func OfBalancer(b Balancer) Table {
 		return listServices(ctx, b, api.ServiceQueryOf(r))
 	}
 	return Table{Verdict(b.Verdict), {
-		Pattern: "GET /v1/services", ID: "getServices", Roles: Viewers.With(access.Deployer),
-		Handler: Typed[NoBody, *api.Services](respond(services)),
+		Roles:   Viewers.With(access.Deployer),
+		Handler: Typed(api.GetServices, respond(services)),
 		Doc: "List the services or pools and their real servers, with states and counters\nA deployer only sees its own. " +
 			"The parameters only reduce the services of a director.",
 		Query: map[string]string{
@@ -60,18 +60,18 @@ func OfBalancer(b Balancer) Table {
 			"active_only": "true omits the traffic of other directors that are on standby.",
 		},
 	}, {
-		Pattern: "GET /v1/checks", ID: "getChecks", Roles: Viewers, Handler: WithoutBody(b.Checks),
+		Roles: Viewers, Handler: WithoutBody(api.GetChecks, b.Checks),
 		Doc: "List the results of the health checks",
 	}, {
-		Pattern: "POST /v1/servers/drain", ID: admin.OpDrain, Roles: Operators.With(access.Deployer), Handler: change(false),
+		Roles: Operators.With(access.Deployer), Handler: change(api.DrainServer),
 		Options: []string{admin.OpThenRemove, admin.OpIfVersion}, Lacks: b.Lacks,
 		Doc: "Stop new connections to a real server\nThe response does not wait for established connections." + limits,
 	}, {
-		Pattern: "POST /v1/servers/undrain", ID: admin.OpUndrain, Roles: Operators.With(access.Deployer), Handler: change(true),
+		Roles: Operators.With(access.Deployer), Handler: change(api.UndrainServer),
 		Options: []string{admin.OpWeight}, Lacks: b.Lacks,
 		Doc: "Send new connections to a drained real server again\nA server that is in service stays unchanged." + limits,
 	}, {
-		Pattern: "GET /v1/servers/drain", ID: "getDrainProgress", Roles: Viewers.With(access.Deployer), Handler: WithRequest[NoBody](progress),
+		Roles: Viewers.With(access.Deployer), Handler: WithQuery(api.GetDrainProgress, progress),
 		Doc:      "Get the progress of a real server's drain, or of its return to service",
 		Query:    map[string]string{"server": "As in the request for the drain.", "service": "As in the request for the drain."},
 		Required: []string{"server"},

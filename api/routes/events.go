@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/admin"
 )
 
@@ -118,7 +119,7 @@ func Events(after func(ctx context.Context, seq uint64) []admin.Event) Route {
 		defer cancel()
 		return after(ctx, seq), nil
 	}
-	return Route{Pattern: "GET /v1/events", ID: "getEvents", Roles: Viewers, Handler: WithRequest[NoBody](serve),
+	return Route{Roles: Viewers, Handler: WithQuery(api.GetEvents, serve),
 		Doc: "List the events of this daemon, oldest first",
 		Query: map[string]string{
 			"after": "Only the events whose seq is greater. Each daemon has its own sequence, which restarts with it.",

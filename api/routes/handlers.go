@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"reflect"
 	"time"
 
 	"github.com/drover-lb/drover/api"
@@ -20,14 +21,19 @@ import (
 // requestTimeout limits the time that a handler may take.
 const requestTimeout = maxEventWait + 10*time.Second
 
-// WithoutBody responds with the result of f.
-func WithoutBody[Out any](f func(context.Context) (Out, error)) Handler {
-	return WithRequest[NoBody](func(ctx context.Context, _ *http.Request) (Out, error) { return f(ctx) })
+// WithoutBody serves a route with the result of f.
+func WithoutBody[Out any](route api.Route[Out], f func(context.Context) (Out, error)) Handler {
+	return WithQuery(route, func(ctx context.Context, _ *http.Request) (Out, error) { return f(ctx) })
+}
+
+// WithQuery serves a route with the result of f, which reads the parameters of the request.
+func WithQuery[Out any](route api.Route[Out], f func(context.Context, *http.Request) (Out, error)) Handler {
+	return Typed(route, respond(f))
 }
 
 // WithBody decodes the JSON body of a request, and responds with the result of f.
-func WithBody[In, Out any](f func(context.Context, In) (Out, error)) Handler {
-	return WithRequest[In](func(ctx context.Context, r *http.Request) (out Out, err error) {
+func WithBody[In, Out any](route api.RouteWithBody[In, Out], f func(context.Context, In) (Out, error)) Handler {
+	return WithRequest(route, func(ctx context.Context, r *http.Request) (out Out, err error) {
 		var in In
 		if err := DecodeBody(r, &in); err != nil {
 			return out, err
@@ -36,13 +42,18 @@ func WithBody[In, Out any](f func(context.Context, In) (Out, error)) Handler {
 	})
 }
 
-// WithRequest responds with the result of f, which reads the request itself. In is the type of its body.
-func WithRequest[In, Out any](f func(context.Context, *http.Request) (Out, error)) Handler {
-	return Typed[In, Out](respond(func(ctx context.Context, r *http.Request) (any, error) { return f(ctx, r) }))
+// WithRequest serves a route with the result of f, which reads the body itself.
+func WithRequest[In, Out any](route api.RouteWithBody[In, Out], f func(context.Context, *http.Request) (Out, error)) Handler {
+	return Handler{Operation: route.Operation, Handler: respond(f), In: reflect.TypeFor[In](), Out: reflect.TypeFor[Out]()}
+}
+
+// Typed serves a route with h, which must write an Out.
+func Typed[Out any](route api.Route[Out], h http.Handler) Handler {
+	return Handler{Operation: route.Operation, Handler: h, Out: reflect.TypeFor[Out]()}
 }
 
 // respond writes the result of f as JSON. f has a time limit.
-func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFunc {
+func respond[Out any](f func(context.Context, *http.Request) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeoutCause(r.Context(), requestTimeout, errors.New("the daemon took too long"))
 		defer cancel()

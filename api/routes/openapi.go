@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -66,10 +67,10 @@ func (t Table) WithDocument(info Info) Table {
 	}
 	all := Viewers.With(access.Deployer, access.Previewer, access.SourceWriter)
 	t = slices.Concat(t, Table{{
-		Pattern: "GET /v1/daemon", ID: "getDaemon", Roles: all, Handler: WithoutBody(describe),
+		Roles: all, Handler: WithoutBody(api.GetDaemon, describe),
 		Doc: "Get the kind of this daemon, and its operations",
 	}, {
-		Pattern: "GET /v1/openapi.json", ID: "getOpenAPI", Roles: all, Handler: Typed[NoBody, object](http.HandlerFunc(serve)),
+		Roles: all, Handler: Typed(api.GetOpenAPI, http.HandlerFunc(serve)),
 		Doc: "Get this document",
 	}})
 	if info.SocketOnly {
@@ -135,7 +136,7 @@ func (route *Route) operation(s *schemas) object {
 	if parameters != nil {
 		op["parameters"] = parameters
 	}
-	if route.Handler.In != reflect.TypeFor[NoBody]() {
+	if route.In != nil {
 		op["requestBody"] = object{"required": true, "content": jsonContent(s.ofRequest(route.Handler.In))}
 	}
 	return op

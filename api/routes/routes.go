@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
@@ -34,9 +35,8 @@ func (r Roles) With(roles ...access.Role) Roles { return slices.Concat(r, roles)
 
 // Route is one operation of an API.
 type Route struct {
-	Pattern string // of [http.ServeMux], with a method
-	ID      string // operationId, from which generators name their functions; it must not change
-	Roles   Roles
+	Handler
+	Roles Roles
 	// Doc is a summary, optionally followed by a line break and details.
 	Doc string
 	// Query has the descriptions of the query parameters, by name. Over TLS, others are rejected.
@@ -44,8 +44,7 @@ type Route struct {
 	Required  []string // the query parameters that the handler requires
 	LargeBody bool     // the handler limits the body itself
 	// Action is the action in the audit trail, unless it follows from the method.
-	Action  access.Action
-	Handler Handler
+	Action access.Action
 	// Options are the operations of the route that not every daemon has, in addition to its ID.
 	Options []string
 	// Lacks returns why the daemon lacks one of these operations; "" if it has it. nil means that it has all.
@@ -59,18 +58,11 @@ func (route *Route) operations() []string {
 	})
 }
 
-// Handler is an HTTP handler with the Go types of its JSON bodies.
+// Handler serves an operation.
 type Handler struct {
+	api.Operation
 	http.Handler
-	In, Out reflect.Type
-}
-
-// NoBody is the type of a request without a body.
-type NoBody struct{}
-
-// Typed returns h with the types that it reads and writes.
-func Typed[In, Out any](h http.Handler) Handler {
-	return Handler{Handler: h, In: reflect.TypeFor[In](), Out: reflect.TypeFor[Out]()}
+	In, Out reflect.Type // of the JSON bodies; In is nil if the request has none
 }
 
 // Table has all /v1 routes of a daemon.
@@ -85,7 +77,7 @@ func (t Table) Validate() error {
 			return fmt.Errorf("%s: Roles is not set: decide who may use the route over TLS", r.Pattern)
 		case r.ID == "" || ids[r.ID] || r.Doc == "":
 			return fmt.Errorf("%s: needs a unique ID and a Doc", r.Pattern)
-		case !strings.HasPrefix(r.Pattern, "GET ") && len(r.Roles) > 0 && r.Handler.In == reflect.TypeFor[NoBody]():
+		case !strings.HasPrefix(r.Pattern, "GET ") && len(r.Roles) > 0 && r.In == nil:
 			return fmt.Errorf("%s: a change over TLS must read a body, because clients repeat a request whose body they have not sent", r.Pattern)
 		}
 		ids[r.ID] = true

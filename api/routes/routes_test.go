@@ -8,15 +8,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/access"
 )
 
 // A route without roles is refused even to admins, and so is a request without a user.
 func TestDenyByDefault(t *testing.T) {
-	handler := Typed[NoBody, string](http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the handler was called") }))
+	handler := func(name string) Handler {
+		route := api.Route[string]{Operation: api.Operation{ID: name, Pattern: "GET /v1/" + name}}
+		return Typed(route, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the handler was called") }))
+	}
 	table := Table{
-		{Pattern: "GET /v1/new", ID: "new", Doc: "New", Handler: handler},
-		{Pattern: "GET /v1/open", ID: "open", Doc: "Open", Roles: Viewers, Handler: handler},
+		{Doc: "New", Handler: handler("new")},
+		{Doc: "Open", Roles: Viewers, Handler: handler("open")},
 	}
 	if table.Validate() == nil {
 		t.Error("the table is valid")

@@ -44,13 +44,13 @@ func (t Table) ForSocket(s Socket) http.Handler {
 }
 
 // Status returns the route for the state of a daemon, whose type depends on its kind.
-func Status[Out any](doc string, get func(context.Context) (Out, error)) Route {
-	return Route{Pattern: "GET /v1/status", ID: "getStatus", Roles: Viewers, Handler: WithoutBody(get), Doc: doc}
+func Status[Out any](route api.Route[Out], doc string, get func(context.Context) (Out, error)) Route {
+	return Route{Roles: Viewers, Handler: WithoutBody(route, get), Doc: doc}
 }
 
 // Verdict returns the route for the verdict of a daemon.
 func Verdict(get func(context.Context) (*admin.Verdict, error)) Route {
-	return Route{Pattern: "GET /v1/verdict", ID: "getVerdict", Roles: Viewers, Handler: WithoutBody(get),
+	return Route{Roles: Viewers, Handler: WithoutBody(api.GetVerdict, get),
 		Doc: "Get whether clients are served, with all problems"}
 }
 
@@ -63,12 +63,12 @@ func PageLink(login func(who string) (string, error)) Route {
 		}
 		return &api.PageLink{URL: link}, err
 	}
-	return Route{Pattern: "POST /v1/page", ID: "createPageLink", Roles: SocketOnly, Handler: WithoutBody(serve),
+	return Route{Roles: SocketOnly, Handler: WithoutBody(api.CreatePageLink, serve),
 		Doc: "Create a link to the web page that allows changes there"}
 }
 
 // Restart returns the route that admits one voter at a time to a rolling restart.
 func Restart(await func(context.Context) (gossip.RestartTurn, error)) Route {
-	return Route{Pattern: "POST /v1/restart", ID: "awaitRestart", Roles: SocketOnly, Handler: WithoutBody(await),
+	return Route{Roles: SocketOnly, Handler: WithoutBody(api.AwaitRestart, await),
 		Doc: "Wait until this voter may restart\nAn agent that does not vote returns 404, and may restart at any time."}
 }

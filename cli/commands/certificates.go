@@ -45,8 +45,8 @@ func certificatesAction(ctx context.Context, c *cli.Context, _ *api.Client) erro
 	case c.Args().Present() || c.Bool("force"):
 		return cmdline.UsageErrorf(c, "NAME and --force require --retry")
 	}
-	var list api.Certificates
-	if err := d.Do(ctx, "GET", "/v1/certificates", nil, &list); err != nil {
+	list, err := api.GetCertificates.Call(ctx, d)
+	if err != nil {
 		return err
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), list); done {
@@ -84,8 +84,8 @@ func printCertificates(w io.Writer, list *api.Certificates, now time.Time) error
 }
 
 func retryOrders(ctx context.Context, c *cli.Context, d *api.Client) error {
-	var out api.Retried
-	if err := d.Do(ctx, "POST", "/v1/certificates/retry", api.RetryOrders{Name: c.Args().First(), Force: c.Bool("force")}, &out); err != nil {
+	out, err := api.RetryCertificates.Call(ctx, d, api.RetryOrders{Name: c.Args().First(), Force: c.Bool("force")})
+	if err != nil {
 		return err
 	}
 	report := newChangeReport("")
@@ -94,7 +94,7 @@ func retryOrders(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	done, err := output.PrintAs(c.App.Writer, c.String("output"), struct {
 		changeReport
-		api.Retried
+		*api.Retried
 	}{report, out})
 	switch {
 	case done:

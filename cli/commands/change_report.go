@@ -49,9 +49,8 @@ func checkResultFormat(c *cli.Context) error {
 // clusterBefore returns the state to compare with after a change. Text output needs none, so the state is then empty. It is read first,
 // so that a failure cannot hide a change that has been made.
 func clusterBefore(ctx context.Context, c *cli.Context, d *api.Client) (*api.Cluster, error) {
-	out := new(api.Cluster)
 	if c.String("output") == "text" {
-		return out, nil
+		return new(api.Cluster), nil
 	}
-	return out, d.Do(ctx, "GET", "/v1/cluster", nil, out)
+	return api.GetCluster.Call(ctx, d)
 }

@@ -27,7 +27,7 @@ func checksCommand() *cli.Command {
 }
 
 func checksAction(ctx context.Context, c *cli.Context, d *api.Client) error {
-	list, err := d.Checks(ctx)
+	list, err := api.GetChecks.Call(ctx, d)
 	if err != nil {
 		return err
 	}

@@ -77,41 +77,7 @@ func fakeDistributor(t *testing.T, state, services string) string {
 		"/v1/verdict": verdict.OfDistributor(decode[api.Distributor](t, state))})
 }
 
-func TestOldDaemonsAreRejected(t *testing.T) {
-	rejectsQueries := filepath.Join(t.TempDir(), "s")
-	nettest.ServeHTTP(t, rejectsQueries, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.RawQuery != "" {
-			http.Error(w, `{"error": "unknown parameter"}`, http.StatusBadRequest)
-			return
-		}
-		http.NotFound(w, r)
-	}))
-	director := fakeDaemon(t, map[string]any{"/v1/cluster": "{}", "/v1/status": "{}", "/v1/services": `{"services": []}`,
-		"/v1/servers/drain": `{"version": "1.2"}`})
-	for _, tc := range []struct {
-		daemon, socket, args string
-		status               int
-	}{
-		{"director", director, "status", 1},
-		{"director", director, "status --check", 3},
-		{"director", director, "explain app", 1},
-		{"director", director, "server drain web1", 1},
-		{"director", director, "rollback", 1},
-		{"director", director, "doctor --cluster", 1},
-		{"director", director, "apply --verify 5s -f -", 1},
-		{"director over HTTPS", rejectsQueries, "explain app", 1},
-		{"distributor", fakeDaemon(t, map[string]any{"/v1/status": `{"engine": "epoll"}`}), "top -n 1", 1},
-		{"agent", statusSocket(t, `{"name": "web1"}`), "status", 1},
-		{"agent", statusSocket(t, `{"name": "web1"}`), "status --check", 3},
-	} {
-		status, out, errs := drover(t.Context(), site, append(words(tc.args), "--director", tc.socket)...)
-		if status != tc.status || !strings.Contains(out+errs, api.ErrTooOld.Error()) {
-			t.Errorf("%s of an old %s: got %d, %q, %q", tc.args, tc.daemon, status, out, errs)
-		}
-	}
-}
-
-func TestErrorsOfCurrentDaemonsAreKept(t *testing.T) {
+func TestErrorsOfDaemonsAreKept(t *testing.T) {
 	socket := fakeDaemon(t, map[string]any{"/v1/daemon": `{"kind": "director"}`})
 	status, _, errs := drover(t.Context(), "", "rollback", "--director", socket)
 	if status != 1 || !strings.Contains(errs, "404 Not Found") {

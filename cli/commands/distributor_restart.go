@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os/exec"
 	"strings"
 	"time"
@@ -51,30 +50,23 @@ func replaceDistributor(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var status api.Distributor
-	if d.Do(ctx, "GET", "/v1/status", nil, &status) != nil { // the socket in the file has changed since the start
+	if _, err := api.GetDistributorStatus.Call(ctx, d); err != nil { // the socket in the file has changed since the start
 		return replaceBySignal(ctx)
 	}
 	return replaceThroughSocket(ctx, d)
 }
 
-const tooOldAdvice = "a short interruption is acceptable, run systemctl restart " + distributorUnit
-
 func replaceThroughSocket(ctx context.Context, d *api.Client) (string, error) {
-	var next api.Upgraded
-	err := d.Do(ctx, "POST", "/v1/upgrade", nil, &next)
-	refused, responded := errors.AsType[*admin.Error](err)
+	next, err := api.Upgrade.Call(ctx, d)
+	_, responded := errors.AsType[*admin.Error](err)
 	switch {
-	case responded && refused.Status == http.StatusNotFound:
-		return "", errors.New("the running version is too old to hand over, and continues to serve; when " + tooOldAdvice)
 	case responded:
 		return "", fmt.Errorf("the running process continues to serve: %w", err)
 	case err != nil:
 		return "", fmt.Errorf("%w; see systemctl status %s", err, distributorUnit)
 	}
 	for {
-		var status api.Distributor
-		if d.Do(ctx, "GET", "/v1/status", nil, &status) == nil && status.PID == next.PID {
+		if status, err := api.GetDistributorStatus.Call(ctx, d); err == nil && status.PID == next.PID {
 			text := fmt.Sprintf("process %d (version %s) has taken over", next.PID, next.Version)
 			if len(status.Replaced) > 0 {
 				text += "; the previous one ends with its last connection"
@@ -107,6 +99,6 @@ func replaceBySignal(ctx context.Context) (string, error) {
 			return "process " + now + " has taken over", nil
 		}
 	}
-	return "", fmt.Errorf("no new process has taken over within %s, and the running one continues to serve: see journalctl -u %s; "+
-		"if its version is too old to hand over and %s", signalWait, distributorUnit, tooOldAdvice)
+	return "", fmt.Errorf("no new process has taken over within %s, and the running one continues to serve: see journalctl -u %s",
+		signalWait, distributorUnit)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"net/url"
 	"strings"
 	"time"
 
@@ -41,14 +40,14 @@ func examineCluster(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if c.Bool("fix") || c.IsSet("role") || c.IsSet("config") {
 		return cmdline.UsageErrorf(c, "--cluster excludes --fix, --role and --config: use them on the host itself")
 	}
-	about, err := d.Daemon(ctx)
+	about, err := api.GetDaemon.Call(ctx, d)
 	if err != nil {
 		return err
 	}
-	if !about.Supports("examineHost") {
-		return errors.New("doctor: --cluster needs a director of this release: run drover doctor on each host")
+	if !about.Supports(doctor.ExamineHost.ID) {
+		return errors.New("doctor: --cluster needs a director: connect to one with --director, or run drover doctor on each host")
 	}
-	cluster, err := d.Cluster(ctx)
+	cluster, err := api.GetCluster.Call(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -69,8 +68,7 @@ func examineCluster(ctx context.Context, c *cli.Context, d *api.Client) error {
 func (h *examinedHost) examine(c *cli.Context, d *api.Client) {
 	ctx, cancel := cmdline.ContextWithTimeout(c, examinationTimeout)
 	defer cancel()
-	out := new(doctor.Examination)
-	err := d.Do(ctx, "GET", "/v1/doctor?node="+url.QueryEscape(h.Node), nil, out)
+	out, err := doctor.ExamineHost.Call(ctx, d, api.With("node", h.Node))
 	if err != nil {
 		h.Error = phrase.Cause(err)
 		return

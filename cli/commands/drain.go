@@ -109,9 +109,6 @@ func checkDrainOptions(c *cli.Context, q *admin.Drain) error {
 
 // startDrain sends the request, and prints its result.
 func startDrain(ctx context.Context, c *cli.Context, d *api.Client, q *admin.Drain) error {
-	if err := repeatForDrain(ctx, c, func() error { return checkRelease(c, d) }); err != nil {
-		return err
-	}
 	var out *admin.Changed
 	err := repeatForDrain(ctx, c, func() (err error) {
 		out, err = sendDrain(c, d, q)
@@ -146,14 +143,6 @@ func repeatForDrain(ctx context.Context, c *cli.Context, request func() error) e
 
 func mayRepeatDrain(c *cli.Context, e *admin.Error) bool {
 	return e.Repeatable() || (c.IsSet("wait") && e.Status == http.StatusPreconditionFailed)
-}
-
-// checkRelease rejects a daemon that is too old. It might accept a drain, but would report the progress incorrectly.
-func checkRelease(c *cli.Context, d *api.Client) error {
-	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
-	defer cancel()
-	_, err := d.Daemon(ctx)
-	return err
 }
 
 // sendDrain sends the request once. It has a time limit of its own, because the end of --wait would leave its outcome unknown.

@@ -36,7 +36,7 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 	given := c.String("if-version")
 	wait := changeWait
 	for try := 1; ; try++ {
-		doc, err := d.Document(ctx)
+		doc, err := api.GetSpecification.Call(ctx, d)
 		switch {
 		case err != nil:
 			return err
@@ -57,10 +57,9 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 		if err != nil {
 			return err
 		}
-		var out admin.Changed
 		in := admin.Change{Content: string(r.Text), Who: connect.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
 			AllowOutage: c.Bool("allow-outage"), AllowRejection: c.Bool("allow-rejection")}
-		err = d.Do(ctx, "PUT", "/v1/spec", in, &out)
+		out, err := api.ApplySpecification.Call(ctx, d, in)
 		var refused *admin.Error
 		if errors.As(err, &refused) && refused.Conflict() && given == "" && try < changeTries {
 			select {
@@ -80,12 +79,12 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 		if r.Rewritten {
 			fmt.Fprintln(c.App.ErrWriter, "note: the document was rewritten without its comments, because the edit affects its anchors or aliases (drover history has the old one)")
 		}
-		return reportChange(c, &out, false)
+		return reportChange(c, out, false)
 	}
 }
 
 // whatFor returns the message that the history records for a change: the user's own, or else the command.
 func whatFor(c *cli.Context) string {
 	typed, _ := c.App.Metadata["typed"].(string)
-	return phrase.Line(cmp.Or(c.String("message"), typed), replica.MaxWhat) // earlier releases reject several lines
+	return phrase.Line(cmp.Or(c.String("message"), typed), replica.MaxWhat)
 }

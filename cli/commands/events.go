@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -51,9 +51,8 @@ type eventFeed func(context.Context) ([]api.NodeEvent, error)
 func ownEvents(d *api.Client) eventFeed {
 	last, wait := uint64(0), ""
 	return func(ctx context.Context) (out []api.NodeEvent, err error) {
-		var list []admin.Event
-		err = d.Do(ctx, "GET", fmt.Sprintf("/v1/events?after=%d%s", last, wait), nil, &list)
-		wait = "&wait=10s"
+		list, err := api.GetEvents.Call(ctx, d, api.With("after", strconv.FormatUint(last, 10)), api.With("wait", wait))
+		wait = "10s"
 		for i := range list {
 			out, last = append(out, api.NodeEvent{Event: list[i]}), list[i].Seq
 		}
@@ -71,17 +70,16 @@ func clusterEvents(c *cli.Context, d *api.Client) eventFeed {
 			case <-ctx.Done():
 			}
 		}
-		var now api.ClusterEvents
-		err := d.Do(ctx, "GET", "/v1/cluster/events?after="+url.QueryEscape(last.Next), nil, &now)
+		now, err := api.GetClusterEvents.Call(ctx, d, api.With("after", last.Next))
 		if api.IsMissingRoute(err) {
-			return nil, errors.New("--all requires a director of this version or a later one; omit it to list the events of this daemon")
+			return nil, errors.New("--all requires a director; omit it to list the events of this daemon")
 		}
 		for _, name := range slices.Sorted(maps.Keys(now.Missing)) {
 			if last.Missing[name] == "" {
 				fmt.Fprintf(c.App.ErrWriter, "drover: events: the events of %s are missing: %s\n", name, now.Missing[name])
 			}
 		}
-		last = now
+		last = *now
 		return now.Events, err
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/url"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -32,18 +31,20 @@ func historyCommand() *cli.Command {
 
 func historyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if v := c.Args().First(); v != "" {
-		var e api.Entry
-		if err := d.Do(ctx, "GET", api.HistoryPath(c.String("source"))+"/"+url.PathEscape(v), nil, &e); err != nil {
+		route, source := forSource(c, api.GetVersion, api.GetSourceVersion)
+		e, err := route.Call(ctx, d, source, api.With("version", v))
+		if err != nil {
 			return err
 		}
-		if done, err := output.PrintAs(c.App.Writer, c.String("output"), &e); done {
+		if done, err := output.PrintAs(c.App.Writer, c.String("output"), e); done {
 			return err
 		}
-		_, err := io.WriteString(c.App.Writer, e.Content)
+		_, err = io.WriteString(c.App.Writer, e.Content)
 		return err
 	}
-	var list []api.Entry
-	if err := d.Do(ctx, "GET", api.HistoryPath(c.String("source")), nil, &list); err != nil {
+	route, source := forSource(c, api.GetHistory, api.GetSourceHistory)
+	list, err := route.Call(ctx, d, source)
+	if err != nil {
 		return err
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), list); done {

@@ -108,14 +108,17 @@ var installedDir = "/etc/drover"
 func runningKey(c *cli.Context, set *initfiles.Set) string {
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
-	var cluster api.Cluster
 	d, err := api.NewClient(cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), spec.DefaultSocket))
-	if err != nil || d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) != nil {
+	if err != nil {
 		return ""
 	}
-	var nodes []api.KeyAnswer
+	cluster, err := api.GetCluster.Call(ctx, d)
 	inSet := slices.ContainsFunc(cluster.Members, func(m api.Member) bool { return set.HasNode(cluster.Label, m.Name, m.Address) })
-	if !inSet || d.Do(ctx, "POST", "/v1/keys", api.Key{Op: "list"}, &nodes) != nil {
+	if err != nil || !inSet {
+		return ""
+	}
+	nodes, err := api.ChangeKeys.Call(ctx, d, api.Key{Op: "list"})
+	if err != nil {
 		return ""
 	}
 	for _, n := range nodes {

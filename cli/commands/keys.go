@@ -140,8 +140,8 @@ func keys(ctx context.Context, c *cli.Context, d *api.Client, op string) error {
 	if wantsJSON(c) && op != "list" {
 		return changeKeysAsJSON(ctx, c, d, in)
 	}
-	var out []api.KeyAnswer
-	if err := d.Do(ctx, "POST", "/v1/keys", in, &out); err != nil {
+	out, err := api.ChangeKeys.Call(ctx, d, in)
+	if err != nil {
 		return err
 	}
 	if wantsJSON(c) {
@@ -168,13 +168,14 @@ func changeKeysAsJSON(ctx context.Context, c *cli.Context, d *api.Client, in api
 	if err != nil {
 		return err
 	}
-	var before, after []api.KeyAnswer
-	if err := d.Do(ctx, "POST", "/v1/keys", api.Key{Op: "list"}, &before); err != nil {
+	before, err := api.ChangeKeys.Call(ctx, d, api.Key{Op: "list"})
+	if err != nil {
 		return err
 	}
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout) // the list may have waited for a node that does not respond
 	defer cancel()
-	if err := d.Do(ctx, "POST", "/v1/keys", in, &after); err != nil {
+	after, err := api.ChangeKeys.Call(ctx, d, in)
+	if err != nil {
 		return err
 	}
 	report := newChangeReport(cluster.Spec.Version)
@@ -266,8 +267,8 @@ func confirmNodes(ctx context.Context, c *cli.Context, d *api.Client, typed bool
 		fmt.Fprintln(c.App.ErrWriter, "warning: every live member gets the key, even an unknown one: --nodes d1,d2,web1 limits it to the nodes that you know")
 		return nil, nil
 	}
-	var cluster api.Cluster
-	if err := d.Do(ctx, "GET", "/v1/cluster", nil, &cluster); err != nil {
+	cluster, err := api.GetCluster.Call(ctx, d)
+	if err != nil {
 		return nil, err
 	}
 	var names []string

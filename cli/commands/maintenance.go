@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/urfave/cli/v2"
@@ -37,7 +36,7 @@ func maintenanceAction(ctx context.Context, c *cli.Context, d *api.Client) error
 		return err
 	}
 	request := api.Maintenance{On: on, Force: on && c.Bool("force"), Persist: on && c.Bool("persist")}
-	if err := setMaintenance(ctx, d, request); err != nil || !wantsJSON(c) {
+	if _, err := api.SetMaintenance.Call(ctx, d, request); err != nil || !wantsJSON(c) {
 		return err
 	}
 	report := newChangeReport(before.Spec.Version)
@@ -49,18 +48,6 @@ func maintenanceAction(ctx context.Context, c *cli.Context, d *api.Client) error
 		Node        string `json:"node"`
 		Maintenance bool   `json:"maintenance"`
 	}{report, before.Node, on})
-}
-
-// setMaintenance sends a request. Earlier versions ignore Persist, and omit it in their response.
-func setMaintenance(ctx context.Context, d *api.Client, request api.Maintenance) error {
-	if !request.Persist {
-		return d.Do(ctx, "POST", "/v1/maintenance", request, nil)
-	}
-	var done api.Maintenance
-	if err := d.Do(ctx, "POST", "/v1/maintenance", request, &done); err != nil || done.Persist {
-		return err
-	}
-	return errors.New("maintenance is on, but ends at the next restart, because the running director does not support --persist")
 }
 
 // noteEndOfMaintenance warns if the restart of a director ends its maintenance.

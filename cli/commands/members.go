@@ -25,8 +25,8 @@ func membersCommand() *cli.Command {
 }
 
 func membersAction(ctx context.Context, c *cli.Context, d *api.Client) error {
-	var st api.Cluster
-	if err := d.Do(ctx, "GET", "/v1/cluster", nil, &st); err != nil {
+	st, err := api.GetCluster.Call(ctx, d)
+	if err != nil {
 		return err
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), st.Members); done {

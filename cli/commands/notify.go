@@ -12,7 +12,6 @@ import (
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
-	"github.com/drover-lb/drover/internal/notify"
 )
 
 func notifyCommand() *cli.Command {
@@ -38,8 +37,8 @@ func notifyCommand() *cli.Command {
 }
 
 func sinksAction(ctx context.Context, c *cli.Context, d *api.Client) error {
-	var list []notify.Status
-	if err := d.Do(ctx, "GET", "/v1/notify", nil, &list); err != nil {
+	list, err := api.GetSinks.Call(ctx, d)
+	if err != nil {
 		return err
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), list); done {
@@ -70,8 +69,8 @@ func sinksAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 }
 
 func testSinks(ctx context.Context, c *cli.Context, d *api.Client) error {
-	var list []api.SinkTested
-	if err := d.Do(ctx, "POST", "/v1/notify/test", api.SinkTest{Sink: c.Args().First(), Who: connect.User()}, &list); err != nil {
+	list, err := api.TestSinks.Call(ctx, d, api.SinkTest{Sink: c.Args().First(), Who: connect.User()})
+	if err != nil {
 		return err
 	}
 	done, err := output.PrintAs(c.App.Writer, c.String("output"), list)

@@ -20,11 +20,11 @@ func pageCommand() *cli.Command {
 			"records changes with your name.",
 		Flags: []cli.Flag{cmdline.DirectorFlag},
 		Action: connect.BalancerAction(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-			var out api.PageLink
-			if err := d.Do(ctx, "POST", "/v1/page", struct{}{}, &out); err != nil {
+			out, err := api.CreatePageLink.Call(ctx, d)
+			if err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(c.App.Writer, out.URL)
+			_, err = fmt.Fprintln(c.App.Writer, out.URL)
 			return err
 		}),
 	}

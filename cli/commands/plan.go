@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"regexp"
 	"syscall"
@@ -19,7 +18,6 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/textfile"
@@ -149,17 +147,13 @@ func planOfDirector(ctx context.Context, errs io.Writer, file *spec.File, owners
 	if !file.Replicated {
 		in.Content = string(file.Spec.Format())
 	}
-	var out api.Planned
 	asking, cancel := context.WithTimeout(ctx, planTimeout/3)
 	defer cancel()
-	err = d.Do(asking, "POST", "/v1/plan", in, &out)
-	var refused *admin.Error
+	out, err := api.PlanFile.Call(asking, d, in)
 	switch {
 	case err == nil:
-		return &out, nil
+		return out, nil
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED): // none runs
-		return nil, nil
-	case errors.As(err, &refused) && refused.Status == http.StatusNotFound: // a director of an earlier version
 		return nil, nil
 	case asking.Err() != nil && ctx.Err() == nil:
 		fmt.Fprintf(errs, "the director does not answer at %s: assuming that all real servers are healthy (warning)\n", file.Director.Socket)

@@ -116,8 +116,7 @@ func waitFor(c *cli.Context, st *api.Cluster, name string) time.Duration {
 func briefCluster(c *cli.Context, d *api.Client) (*api.Cluster, error) {
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
-	st := new(api.Cluster)
-	return st, d.Do(ctx, "GET", "/v1/cluster?tables=false", nil, st)
+	return api.GetCluster.Call(ctx, d, api.WithoutTables)
 }
 
 // joinTime is how long a director that has just started may need to learn of the active one.
@@ -202,13 +201,13 @@ func activeDirectors(st *api.Cluster, group string) map[string]string {
 
 // requestHandover sends a handover request, and writes the directors that are then active to w.
 func requestHandover(ctx context.Context, w io.Writer, d *api.Client, h gossip.Handover) (*api.Cluster, error) {
-	var out api.Cluster
-	if err := d.Do(ctx, "POST", "/v1/handover", h, &out); err != nil {
+	out, err := api.HandOver.Call(ctx, d, h)
+	if err != nil {
 		return nil, err
 	}
-	active := activeDirectors(&out, h.Group)
+	active := activeDirectors(out, h.Group)
 	for _, group := range output.SortedKeys(active) {
 		_, _ = fmt.Fprintf(w, "%s: %s is active\n", group, cmp.Or(active[group], noDirector))
 	}
-	return &out, nil
+	return out, nil
 }

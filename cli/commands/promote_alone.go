@@ -3,7 +3,6 @@ package commands
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/urfave/cli/v2"
@@ -25,11 +24,9 @@ func promoteAlone(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err := checkResultFormat(c); err != nil {
 		return err
 	}
-	var out api.PromotedAlone
 	request := api.Alone{Seconds: c.Duration("for").Seconds(), Group: c.String("group"), Node: c.Args().First(), By: connect.User()}
-	if err := d.Do(ctx, "POST", "/v1/alone", request, &out); api.IsMissingRoute(err) {
-		return errors.New("--alone needs a director of release 0.7.0 or later")
-	} else if err != nil {
+	out, err := api.PromoteAlone.Call(ctx, d, request)
+	if err != nil {
 		return err
 	}
 	report := newChangeReport(out.Version)

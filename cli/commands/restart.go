@@ -200,7 +200,7 @@ func prepareRestart(c *cli.Context, daemon string) error {
 		if c.Bool("force") {
 			return nil
 		}
-		return cmp.Or(awaitTurn(c, socket, "/v1/restart/speaker", false), c.Context.Err())
+		return cmp.Or(awaitTurn(c, socket, api.AwaitSpeakerRestart, false), c.Context.Err())
 	}
 	next, found := nextInvocation(daemon, socket)
 	// The file of a director that leaves its cluster only becomes valid with its turn.
@@ -212,7 +212,7 @@ func prepareRestart(c *cli.Context, daemon string) error {
 		}
 	}
 	standalone := found && daemon == "director" && len(next.directors()) == 0
-	if err := awaitTurn(c, socket, "/v1/restart?drained_members=true", standalone); err != nil && !c.Bool("force") {
+	if err := awaitTurn(c, socket, api.AwaitRestart, standalone); err != nil && !c.Bool("force") {
 		return err
 	}
 	if found && daemon == "director" && !c.Bool("force") {
@@ -227,19 +227,16 @@ func prepareRestart(c *cli.Context, daemon string) error {
 }
 
 // awaitTurn waits while other voters or speakers of the cluster restart: packages are often upgraded on all hosts at once, and a majority
-// of the voters must stay up. An agent that does not vote, or a daemon whose version does not coordinate restarts, restarts at once. A
-// director that will be standalone needs no majority.
-func awaitTurn(c *cli.Context, socket, path string, standalone bool) error {
+// of the voters must stay up. An agent that does not vote restarts at once. A director that will be standalone needs no majority.
+func awaitTurn(c *cli.Context, socket string, route api.Route[gossip.RestartTurn], standalone bool) error {
 	client, err := api.NewClient(socket)
 	if err != nil {
 		return err
 	}
-	var turn gossip.RestartTurn
 	waitingFor := ""
 	for end := time.Now().Add(restartWait); time.Now().Before(end); {
 		ctx, cancel := context.WithTimeout(c.Context, cmdline.ClusterTimeout)
-		turn = gossip.RestartTurn{}
-		err := client.Do(ctx, "POST", path, nil, &turn)
+		turn, err := route.Call(ctx, client)
 		cancel()
 		if turn.Refusal != "" && !standalone {
 			return errors.New(turn.Refusal)

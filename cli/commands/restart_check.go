@@ -110,14 +110,15 @@ func (v *invocation) check(ctx context.Context) error {
 
 // checkCluster returns an error if the restart of this host's director would endanger its VIPs.
 func (v *invocation) checkCluster(c *cli.Context) error {
-	var st api.Cluster
-	ask := func(ctx context.Context, _ *cli.Context, d *api.Client) error {
-		return d.Do(ctx, "GET", "/v1/cluster", nil, &st)
+	var st *api.Cluster
+	ask := func(ctx context.Context, _ *cli.Context, d *api.Client) (err error) {
+		st, err = api.GetCluster.Call(ctx, d)
+		return err
 	}
 	if connect.WithDirector(c, ask) != nil {
 		return nil // a director that does not respond needs the restart
 	}
-	return restartRisk(&st, v.directors())
+	return restartRisk(st, v.directors())
 }
 
 // directors returns the directors in a valid file; none if it only has the settings of a standalone director.

@@ -46,13 +46,12 @@ func restartDirector(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	undo := func() error { return nil }
 	worseWouldWin := slices.ContainsFunc(kept, func(g api.Group) bool { return hasOnlyWorseStandbys(st, g) }) // only with --force
 	if st.Mode == string(clusterconf.Lease) && slices.ContainsFunc(kept, outlastsStart) && !worseWouldWin {
-		undo = releaseLeases(c, d)
+		releaseLeases(c, d)
 	}
 	if err := killDaemon(c.Context, directorUnit); err != nil {
-		return errors.Join(err, undo())
+		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context, restartWait)
 	defer cancel()
@@ -83,32 +82,14 @@ func outlastsStart(g api.Group) bool {
 	return len(g.VIPs) > 0 && max(g.Lease, g.BaseLease) > briefLease.Seconds()
 }
 
-// releaseLeases makes a director remove its VIPs and release their leases. undo lets it serve again if it is not killed after all.
-func releaseLeases(c *cli.Context, d *api.Client) (undo func() error) {
+// releaseLeases makes a director remove its VIPs and release their leases. If it is not killed after all, it exits by itself, and systemd
+// starts it again.
+func releaseLeases(c *cli.Context, d *api.Client) {
 	ctx, cancel := context.WithTimeout(c.Context, cmdline.ClusterTimeout)
 	defer cancel()
-	undo = func() error { return nil } // it exits by itself, and systemd starts it again
-	err := d.Do(ctx, "POST", "/v1/restart/release", nil, nil)
-	if api.IsMissingRoute(err) {
-		undo, err = releaseByMaintenance(ctx, d)
-	}
-	if err != nil {
+	if _, err := api.ReleaseForRestart.Call(ctx, d); err != nil {
 		fmt.Fprintf(c.App.ErrWriter, "drover: restart: clients may wait until the lease has expired: %v\n", err)
 	}
-	return undo
-}
-
-// releaseByMaintenance makes a director up to 0.8 release its leases by a maintenance, which ends with the process or with undo.
-func releaseByMaintenance(ctx context.Context, d *api.Client) (undo func() error, err error) {
-	undo = func() error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmdline.ClusterTimeout)
-		defer cancel()
-		if err := d.Do(ctx, "POST", "/v1/maintenance", api.Maintenance{}, nil); err != nil {
-			return fmt.Errorf("the director may still be in maintenance, so run drover maintenance off: %w", err)
-		}
-		return nil
-	}
-	return undo, d.Do(ctx, "POST", "/v1/maintenance", api.Maintenance{On: true, Force: true}, nil)
 }
 
 // reclaim promotes the new process of a director for a group that no other director should take, so that it does not wait for better
@@ -122,8 +103,8 @@ func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string,
 		time.AfterFunc(eligibilityWait, cancel)
 	}()
 	for wakeup.Sleep(polling, reclaimPoll) {
-		var st api.Cluster
-		if d.Do(polling, "GET", "/v1/cluster", nil, &st) != nil || st.Started.Equal(old.Started) {
+		st, err := api.GetCluster.Call(polling, d)
+		if err != nil || st.Started.Equal(old.Started) {
 			continue
 		}
 		i := slices.IndexFunc(st.Groups, func(g api.Group) bool { return g.Name == group })
@@ -131,7 +112,7 @@ func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string,
 			return
 		}
 		if st.Groups[i].Eligible {
-			_ = d.Do(polling, "POST", "/v1/handover", restartHandover(group, st.Node), nil)
+			_, _ = api.HandOver.Call(polling, d, restartHandover(group, st.Node))
 			return
 		}
 	}
@@ -148,9 +129,8 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 		expired := time.After(successorWait)
 		refused := make(map[string]map[string]error) // by group and director, such as one in maintenance
 		for {
-			st := new(api.Cluster)
-			err := d.Do(ctx, "GET", "/v1/cluster", nil, st)
-			if api.IsMissingRoute(err) || st.Mode == api.Standalone {
+			st, err := api.GetCluster.Call(ctx, d)
+			if st.Mode == api.Standalone {
 				return nil
 			}
 			if err != nil {
@@ -208,7 +188,7 @@ func nextHandover(st *api.Cluster, refused map[string]map[string]error) (group, 
 }
 
 // successor returns a director that can become active without breaking connections and has not refused. late reports whether one is
-// still synchronising. It follows the daemon's ranking, which earlier releases lack.
+// still synchronising. It follows the daemon's ranking.
 func successor(st *api.Cluster, ranking []string, refused map[string]error) (name string, late bool) {
 	place := func(m api.Member) int { return slices.Index(append(ranking, m.Name), m.Name) }
 	slices.SortStableFunc(st.Members, func(a, b api.Member) int { return place(a) - place(b) })

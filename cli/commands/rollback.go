@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/url"
 
 	"github.com/urfave/cli/v2"
 
@@ -50,19 +49,19 @@ func rollbackAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 
 func rollBack(ctx context.Context, d *api.Client, source string, q *admin.Revert) (*admin.Changed, error) {
 	if source == "" {
-		return d.RollBack(ctx, *q)
+		return api.RollBackChange.Call(ctx, d, *q)
 	}
-	return restoreContent(ctx, d, api.HistoryPath(source), q)
+	return restoreContent(ctx, d, api.With("name", source), q)
 }
 
 // restoreContent restores the exact content of a version of a source.
-func restoreContent(ctx context.Context, d *api.Client, history string, q *admin.Revert) (*admin.Changed, error) {
+func restoreContent(ctx context.Context, d *api.Client, source api.Parameter, q *admin.Revert) (*admin.Changed, error) {
 	in := admin.Change{Who: q.Who, What: phrase.Line(q.What, replica.MaxWhat), IfVersion: q.IfVersion, Force: q.Force,
 		DryRun: q.DryRun, AllowOutage: q.AllowOutage}
 	to := q.Version
 	if to == "" {
-		var list []api.Entry
-		if err := d.Do(ctx, "GET", history, nil, &list); err != nil {
+		list, err := api.GetSourceHistory.Call(ctx, d, source)
+		if err != nil {
 			return nil, err
 		}
 		list = api.Lineage(list)
@@ -71,6 +70,5 @@ func restoreContent(ctx context.Context, d *api.Client, history string, q *admin
 		}
 		to, in.IfVersion = list[1].Version, cmp.Or(in.IfVersion, list[0].Version)
 	}
-	out := new(admin.Changed)
-	return out, d.Do(ctx, "POST", history+"/"+url.PathEscape(to)+"/rollback", in, out)
+	return api.RollBackSource.Call(ctx, d, api.Rollback{Change: in}, source, api.With("version", to))
 }

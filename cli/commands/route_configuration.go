@@ -13,7 +13,6 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/routetrace"
 	"github.com/drover-lb/drover/cli/services"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/conf/distconf"
@@ -68,10 +67,10 @@ func inForce(ctx context.Context, own *distconf.File) (*distconf.File, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, routetrace.Timeout)
 	defer cancel()
-	var current gossip.Distribution
 	var have api.Distributor
-	if err = d.Do(ctx, "GET", "/v1/distribution", nil, &current); err == nil {
-		err = d.Do(ctx, "GET", "/v1/status", nil, &have)
+	current, err := api.GetDistribution.Call(ctx, d)
+	if err == nil {
+		have, err = api.GetDistributorStatus.Call(ctx, d)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s, and no distributor reports them at %s: %w; --config can name the specification instead", where, socket, err)

@@ -231,10 +231,11 @@ func unlessMember(ctx context.Context, d *api.Client, ref edit.Ref, one bool, se
 		if slices.ContainsFunc(list, func(svc spec.Service) bool { return server.Index(&svc) >= 0 }) {
 			return nil
 		}
-		pooled, err := drains.Members(ctx, d, server)
+		served, err := api.GetServices.Call(ctx, d)
 		if err != nil {
 			return err
 		}
+		pooled := drains.Members(served, server)
 		for i := range list {
 			if m, ok := pooled[list[i].Endpoint()]; ok {
 				return fmt.Errorf("%s is a member of the pool %s: its weight is set in its realserver.yaml, and drover server drain %s drains it", m.Name, list[i].Pool, m.Name)

@@ -3,7 +3,6 @@ package commands
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -26,8 +25,8 @@ func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	deleteListed := inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.DeleteServer(r, server) })
 	q := api.Forget{Server: cmp.Or(server.Name, server.Addr.String()), Who: connect.User(), DryRun: true}
-	member, refusal := forgetMember(ctx, d, q)
-	doc, err := d.Document(ctx)
+	member, refusal := api.ForgetMember.Call(ctx, d, q)
+	doc, err := api.GetSpecification.Call(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -59,7 +58,7 @@ type memberState struct {
 	drained bool // by the name of its node
 }
 
-func memberStateIn(doc *api.Document, ref edit.Ref, one bool, server edit.ServerRef, member api.Forgotten) (m memberState) {
+func memberStateIn(doc *api.Document, ref edit.Ref, one bool, server edit.ServerRef, member *api.Forgotten) (m memberState) {
 	s := new(spec.Spec)
 	if f, err := spec.ParseSpec("", []byte(doc.Content)); err == nil { // otherwise an edit reports the error
 		s = &f.Spec
@@ -77,21 +76,12 @@ func memberStateIn(doc *api.Document, ref edit.Ref, one bool, server edit.Server
 	return m
 }
 
-// forgetMember sends a request. A director of an earlier release knows no member that it could forget.
-func forgetMember(ctx context.Context, d *api.Client, q api.Forget) (out api.Forgotten, err error) {
-	err = d.Do(ctx, "POST", "/v1/members/forget", q, &out)
-	if e, ok := errors.AsType[*admin.Error](err); ok && e.Status == http.StatusNotFound {
-		err = nil
-	}
-	return out, err
-}
-
 // deleteMember forgets a member before the edits end its drains, so that it gets no clients in between.
 func deleteMember(ctx context.Context, c *cli.Context, d *api.Client, doc *api.Document, q api.Forget, edits []edit.Change) error {
 	if given := c.String("if-version"); given != "" && given != doc.Condition() {
 		return &admin.Error{Status: http.StatusConflict, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
 	}
-	member, err := forgetMember(ctx, d, q)
+	member, err := api.ForgetMember.Call(ctx, d, q)
 	if err != nil {
 		return err
 	}

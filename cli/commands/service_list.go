@@ -78,7 +78,7 @@ func showService(ctx context.Context, c *cli.Context, d *api.Client) error {
 		_, err = output.PrintAs(c.App.Writer, format, list.All()[0])
 		return err
 	}
-	doc, err := d.Document(ctx)
+	doc, err := api.GetSpecification.Call(ctx, d)
 	if err != nil {
 		return err
 	}

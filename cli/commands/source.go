@@ -19,11 +19,19 @@ var sourceFlag = &cli.StringFlag{Name: "source", Usage: "use the VIPs and servic
 // savedText returns the source that the command names, or the specification, and its text.
 func savedText(ctx context.Context, c *cli.Context, d *api.Client) (whole any, text string, err error) {
 	if name := c.String("source"); name != "" {
-		var source api.Source
-		err := d.Do(ctx, "GET", api.SourcePath(name), nil, &source)
-		return &source, source.Content, err
+		source, err := api.GetSource.Call(ctx, d, api.With("name", name))
+		return source, source.Content, err
 	}
-	doc, err := d.Document(ctx)
+	doc, err := api.GetSpecification.Call(ctx, d)
 	doc.Version = doc.Condition()
 	return doc, doc.Content, err
+}
+
+// forSource returns the route for the source that the command names, or otherwise for the specification, and its parameter.
+func forSource[Route any](c *cli.Context, ofSpecification, ofSource Route) (Route, api.Parameter) {
+	name := api.With("name", c.String("source"))
+	if c.String("source") == "" {
+		return ofSpecification, name
+	}
+	return ofSource, name
 }

@@ -70,7 +70,7 @@ type statusReport struct {
 
 // fetchStatus queries the daemon. If there is none at the default socket, it queries the other daemons of this host.
 func fetchStatus(ctx context.Context, c *cli.Context, d *api.Client) (*statusReport, error) {
-	about, err := d.Daemon(ctx)
+	about, err := api.GetDaemon.Call(ctx, d)
 	if onlyOtherDaemons(c, err) {
 		return fetchOtherDaemons(ctx, err)
 	}
@@ -110,18 +110,18 @@ func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statu
 	v := &status.Director{Cluster: new(api.Cluster), Local: new(directorstatus.Status), Services: new(api.Services), Now: time.Now()}
 	r = &statusReport{director: v, fields: make(map[string]json.RawMessage)}
 	for _, part := range []struct {
-		name string
-		out  any
-	}{{"cluster", v.Cluster}, {"status", v.Local}, {"services", v.Services}} {
-		if part.name == "services" && c.String("output") == "text" {
+		route api.Route[json.RawMessage]
+		out   any
+	}{{api.GetCluster.Raw(), v.Cluster}, {api.GetDirectorStatus.Raw(), v.Local}, {api.GetServices.Raw(), v.Services}} {
+		if part.out == v.Services && c.String("output") == "text" {
 			v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: true, ActiveOnly: true})
 			if err != nil {
 				return nil, err
 			}
 			continue
 		}
-		raw, err := fetchPart(ctx, d, part.name, withFields)
-		if part.name == "status" && v.Cluster.Mode == api.Standalone { // a standalone director reports its drains in its status
+		raw, err := fetchPart(ctx, d, part.route, withFields)
+		if part.out == v.Local && v.Cluster.Mode == api.Standalone { // a standalone director reports its drains in its status
 			delete(r.fields, "drains")
 		}
 		if err == nil && withFields {
@@ -133,7 +133,7 @@ func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statu
 	}
 	r.verdict = v.Services.Verdict
 	if r.verdict == nil {
-		r.verdict, err = d.Verdict(ctx)
+		r.verdict, err = api.GetVerdict.Call(ctx, d)
 		if err != nil {
 			return nil, err
 		}
@@ -143,11 +143,11 @@ func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statu
 }
 
 // fetchPart returns a response of a director. Unless complete is set, it lacks the tables, which grow with the real servers.
-func fetchPart(ctx context.Context, d *api.Client, name string, complete bool) (json.RawMessage, error) {
-	if name != "services" && !complete {
-		name += "?tables=false"
+func fetchPart(ctx context.Context, d *api.Client, route api.Route[json.RawMessage], complete bool) (json.RawMessage, error) {
+	if complete || route == api.GetServices.Raw() {
+		return route.Call(ctx, d)
 	}
-	return d.Fields(ctx, name)
+	return route.Call(ctx, d, api.WithoutTables)
 }
 
 func forPeople(c *cli.Context) bool {
@@ -175,15 +175,15 @@ func (r *statusReport) completeFields(ctx context.Context, d *api.Client) error 
 	switch {
 	case r.host != nil && r.host.Distributor != nil: // scripts read its state both at the top level and below "distributor"
 		parts = append(parts, r.host, r.host.Distributor)
-		if raw, err := d.Fields(ctx, "services"); err == nil { // d has no daemon if the command has found the distributor itself
+		if raw, err := api.GetServices.Raw().Call(ctx, d); err == nil { // d has no daemon if the command has found the distributor itself
 			parts = append(parts, raw)
 		}
 	case r.host != nil:
 		parts = append(parts, r.host)
 	case r.director.Cluster.Mode == api.Standalone: // it has the sinks and the sessions under separate keys
-		for _, name := range []string{"notify", "routing"} {
-			raw, err := d.Fields(ctx, name)
-			if err != nil && !api.IsMissingRoute(err) {
+		for name, route := range map[string]api.Route[json.RawMessage]{"notify": api.GetSinks.Raw(), "routing": api.GetRouting.Raw()} {
+			raw, err := route.Call(ctx, d)
+			if err != nil {
 				return err
 			}
 			if len(raw) > 0 && string(raw) != "null" {

@@ -69,7 +69,7 @@ func checkLine(v *admin.Verdict) string {
 
 // fetchVerdict returns the verdict of the director, or of the other daemons on a host without one.
 func fetchVerdict(ctx context.Context, c *cli.Context, d *api.Client) (admin.Verdict, error) {
-	v, err := d.Verdict(ctx)
+	v, err := api.GetVerdict.Call(ctx, d)
 	if err == nil {
 		return *v, nil
 	}

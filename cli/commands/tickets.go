@@ -27,8 +27,8 @@ func ticketsCommand() *cli.Command {
 				Name: "list", Usage: "show the age of each pool's keys, and which servers have them", UsageText: "drover tickets list [-o FORMAT] [--director ADDRESS]",
 				Flags: []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
 				Action: connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-					var list []admin.TicketPool
-					if err := d.Do(ctx, "GET", "/v1/tickets", nil, &list); err != nil {
+					list, err := api.GetTickets.Call(ctx, d)
+					if err != nil {
 						return err
 					}
 					if done, err := output.PrintAs(c.App.Writer, c.String("output"), list); done {
@@ -64,9 +64,9 @@ func changeTickets(op string) func(context.Context, *cli.Context, *api.Client) e
 		if err != nil {
 			return err
 		}
-		var list []admin.TicketPool
 		change := admin.TicketChange{Op: op, Pool: c.Args().First(), Who: connect.User(), Force: c.Bool("force")}
-		if err := d.Do(ctx, "POST", "/v1/tickets", change, &list); err != nil {
+		list, err := api.ChangeTickets.Call(ctx, d, change)
+		if err != nil {
 			return err
 		}
 		if err := reportTickets(c, op, before.Spec.Version, list); err != nil {

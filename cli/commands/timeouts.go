@@ -30,8 +30,8 @@ func timeoutsAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if c.NArg() > 0 {
 		return setTimeouts(ctx, c, d)
 	}
-	var list []api.NodeTimeouts
-	if err := d.Do(ctx, "GET", "/v1/timeouts", nil, &list); err != nil {
+	list, err := api.GetTimeouts.Call(ctx, d)
+	if err != nil {
 		return err
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), list); done {
@@ -56,13 +56,15 @@ func setTimeouts(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return err
 	}
 	text := c.String("output") == "text"
-	var before, after []api.NodeTimeouts
+	var before []api.NodeTimeouts
 	if !text {
-		if err := d.Do(ctx, "GET", "/v1/timeouts", nil, &before); err != nil {
+		before, err = api.GetTimeouts.Call(ctx, d)
+		if err != nil {
 			return err
 		}
 	}
-	if err := d.Do(ctx, "PUT", "/v1/timeouts", want, &after); err != nil {
+	after, err := api.SetTimeouts.Call(ctx, d, want)
+	if err != nil {
 		return err
 	}
 	if text {

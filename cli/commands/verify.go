@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,8 +19,7 @@ const verificationInterval = 200 * time.Millisecond
 var verifyFlag = &cli.DurationFlag{Name: "verify", DefaultText: "no verification",
 	Usage: "watch clients for `DURATION`, and undo the change if they are worse off"}
 
-// prepareVerification returns the seconds of --verify. It makes sure that the director verifies changes, because one of an earlier release
-// would ignore the option, and that the command stays with that director.
+// prepareVerification returns the seconds of --verify. It makes the command stay with one director, which alone knows the outcome.
 func prepareVerification(ctx context.Context, c *cli.Context, d *api.Client) (float64, error) {
 	duration := c.Duration("verify")
 	switch {
@@ -33,10 +31,7 @@ func prepareVerification(ctx context.Context, c *cli.Context, d *api.Client) (fl
 		return 0, cmdline.UsageErrorf(c, "--verify does not apply to a source")
 	}
 	d.Pin()
-	about, err := d.Daemon(ctx)
-	if err == nil && !about.Supports(api.VerificationsOperation) {
-		err = errors.New("--verify needs a newer version of the director; nothing was changed")
-	}
+	_, err := api.GetDaemon.Call(ctx, d) // selects the director
 	return duration.Seconds(), err
 }
 
@@ -44,7 +39,7 @@ func prepareVerification(ctx context.Context, c *cli.Context, d *api.Client) (fl
 func awaitVerification(ctx context.Context, d *api.Client, version string) *admin.Verification {
 	for {
 		request, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
-		list, err := d.Verifications(request)
+		list, err := api.GetVerifications.Call(request, d)
 		cancel()
 		i := slices.IndexFunc(list, func(v admin.Verification) bool { return v.Version == version })
 		why := "the director has restarted"

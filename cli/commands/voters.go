@@ -36,8 +36,8 @@ func forceVoters(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err != nil {
 		return err
 	}
-	var out api.Voters
-	if err := d.Do(ctx, "POST", "/v1/voters/force", nil, &out); err != nil {
+	out, err := api.ForceVoters.Call(ctx, d)
+	if err != nil {
 		return err
 	}
 	text := "voters are now " + strings.Join(out.Voters, ", ")

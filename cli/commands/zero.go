@@ -51,8 +51,8 @@ func zeroAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err != nil {
 		return err
 	}
-	var out api.Zeroed
-	if err := d.Do(ctx, "POST", "/v1/zero", api.Zero{Service: name}, &out); err != nil {
+	out, err := api.ResetCounters.Call(ctx, d, api.Zero{Service: name})
+	if err != nil {
 		return err
 	}
 	if wantsJSON(c) {
@@ -62,7 +62,7 @@ func zeroAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		}
 		err = output.PrintJSON(c.App.Writer, struct {
 			changeReport
-			api.Zeroed
+			*api.Zeroed
 		}{report, out})
 	}
 	for _, node := range output.SortedKeys(out.Failed) {

@@ -297,20 +297,33 @@ type directorNames struct {
 	address string
 }
 
-func ask1[T any](a *directorNames, path string) (out T) {
+// fetch returns the response of a route; ok is false after an error, which completion cannot show.
+func fetch[Out any](a *directorNames, route api.Route[Out]) (out Out, ok bool) {
 	d, err := api.NewClient(a.address)
 	if err == nil {
-		_ = d.Do(a.ctx, "GET", path, nil, &out) // completion cannot show errors
+		out, err = route.Call(a.ctx, d)
 	}
-	return out
+	return out, err == nil
 }
 
 func (a *directorNames) Services() []api.Service {
-	list := ask1[api.Services](a, "/v1/services")
-	return list.All()
+	if list, ok := fetch(a, api.GetServices); ok {
+		return list.All()
+	}
+	return nil
 }
-func (a *directorNames) Members() []api.Member { return ask1[api.Cluster](a, "/v1/cluster").Members }
-func (a *directorNames) Versions() []api.Entry { return ask1[[]api.Entry](a, "/v1/history") }
+
+func (a *directorNames) Members() []api.Member {
+	if cluster, ok := fetch(a, api.GetCluster); ok {
+		return cluster.Members
+	}
+	return nil
+}
+
+func (a *directorNames) Versions() []api.Entry {
+	list, _ := fetch(a, api.GetHistory)
+	return list
+}
 
 // forShell formats a candidate for a shell's script. bash splits words at colons and equals signs, and completes the part after the last one.
 func forShell(shell string, k candidate, last string) string {

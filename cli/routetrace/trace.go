@@ -48,8 +48,8 @@ func (w *Trace) AskServerStates(ctx context.Context, socket string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	var have api.Distributor
-	if d.Do(ctx, "GET", "/v1/status", nil, &have) != nil {
+	have, err := api.GetDistributorStatus.Call(ctx, d)
+	if err != nil {
 		return // no distributor runs, or this user may not query it
 	}
 	for _, p := range have.Pools {

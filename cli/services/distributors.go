@@ -13,13 +13,16 @@ import (
 
 // FetchDistributed returns the pools and real servers of the distributors, or nothing if there are none.
 func FetchDistributed(ctx context.Context, d *api.Client) (*distconf.File, []api.Member) {
-	doc, err := d.Document(ctx)
+	doc, err := api.GetSpecification.Call(ctx, d)
 	if err != nil || !doc.Replicated {
 		return nil, nil
 	}
 	f, err := distconf.ParseShared("the specification", []byte(doc.Content))
-	var c api.Cluster
-	if err != nil || len(f.Pools) == 0 || d.Do(ctx, "GET", "/v1/cluster", nil, &c) != nil {
+	if err != nil || len(f.Pools) == 0 {
+		return nil, nil
+	}
+	c, err := api.GetCluster.Call(ctx, d)
+	if err != nil {
 		return nil, nil
 	}
 	return f, c.Members

@@ -57,7 +57,7 @@ func notFound(list []api.Service, text string) error {
 
 // Fetch returns what names refer to, see [Find], or all services if names is empty.
 func Fetch(ctx context.Context, d *api.Client, names []string) (*api.Services, error) {
-	list, err := d.Services(ctx)
+	list, err := api.GetServices.Call(ctx, d)
 	if err != nil || len(names) == 0 {
 		return list, err
 	}

@@ -37,22 +37,24 @@ type Host struct {
 }
 
 // FetchAgent adds the state of an agent.
-func (st *Host) FetchAgent(ctx context.Context, d *api.Client) (err error) {
-	st.RealServer, err = d.AgentStatus(ctx)
+func (st *Host) FetchAgent(ctx context.Context, d *api.Client) error {
+	agent, err := api.GetAgentStatus.Call(ctx, d)
+	st.RealServer = &agent
 	if err == nil {
-		st.RealServerVerdict, err = d.Verdict(ctx)
+		st.RealServerVerdict, err = api.GetVerdict.Call(ctx, d)
 	}
 	return err
 }
 
 // FetchDistributor adds the state of a distributor.
-func (st *Host) FetchDistributor(ctx context.Context, d *api.Client) (err error) {
-	st.Distributor, err = d.DistributorStatus(ctx)
+func (st *Host) FetchDistributor(ctx context.Context, d *api.Client) error {
+	distributor, err := api.GetDistributorStatus.Call(ctx, d)
+	st.Distributor = &distributor
 	if err == nil {
-		st.DistributorVerdict, err = d.Verdict(ctx)
+		st.DistributorVerdict, err = api.GetVerdict.Call(ctx, d)
 	}
 	if err == nil {
-		st.pools, err = d.Services(ctx)
+		st.pools, err = api.GetServices.Call(ctx, d)
 	}
 	return err
 }

@@ -16,10 +16,10 @@ var uncounted = rates{requests: -1}
 
 // lookDistributor fetches a sample from a distributor, which has listeners, routes and pools instead of services.
 func lookDistributor(ctx context.Context, d *api.Client) (*sample, error) {
-	s := &sample{services: new(api.Services), distributor: new(api.Distributor)}
-	err := d.Do(ctx, "GET", "/v1/status", nil, s.distributor)
+	status, err := api.GetDistributorStatus.Call(ctx, d)
+	s := &sample{services: new(api.Services), distributor: &status}
 	if err == nil && s.distributor.Engine != "" {
-		s.services, err = d.Services(ctx)
+		s.services, err = api.GetServices.Call(ctx, d)
 	}
 	s.services.When = time.Now()
 	return s, err

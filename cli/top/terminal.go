@@ -25,9 +25,9 @@ import (
 func look(ctx context.Context, d *api.Client) (*sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
-	s := &sample{cluster: new(api.Cluster)}
-	var refused *admin.Error
-	if err := d.Do(ctx, "GET", "/v1/cluster", nil, s.cluster); errors.As(err, &refused) {
+	cluster, err := api.GetCluster.Call(ctx, d)
+	s := &sample{cluster: cluster}
+	if _, refused := errors.AsType[*admin.Error](err); refused {
 		if x, err := lookDistributor(ctx, d); err == nil && x.distributor.Engine != "" {
 			return x, nil
 		}
@@ -35,8 +35,7 @@ func look(ctx context.Context, d *api.Client) (*sample, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	var err error
-	s.services, err = d.Services(ctx)
+	s.services, err = api.GetServices.Call(ctx, d)
 	return s, err
 }
 

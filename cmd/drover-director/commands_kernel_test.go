@@ -76,7 +76,7 @@ func TestUnlistedCommandNeverRuns(t *testing.T) {
 		{http.MethodPut, "/v1/spec", "script_commands", site(2, strings.Replace(listed, "]", ", more]", 1))},
 		{http.MethodPut, "/v1/spec", "script_commands", site(2, strings.Replace(listed, "user: root", "user: daemon", 1))},
 		{http.MethodPost, "/v1/history/" + first + "/rollback", "script_commands", admin.Change{Force: true}},
-		{http.MethodPut, api.SourcePath("app"), "type script", site(2, unlisted)},
+		{http.MethodPut, api.GetSource.Path(api.With("name", "app")), "type script", site(2, unlisted)},
 	} {
 		if err := c.do(1, q.method, q.path, q.change, nil); err == nil || !strings.Contains(err.Error(), q.want) {
 			t.Errorf("%s with %s: %v", q.path, q.change.Content, err)

@@ -266,7 +266,7 @@ func TestDrainSurvivesReloadUpgradeAndRestart(t *testing.T) {
 	expect := func(when, state string) {
 		t.Helper()
 		polltest.Until(t, when+" the server is "+state, func() bool {
-			list, err := x.client.Services(t.Context())
+			list, err := api.GetServices.Call(t.Context(), x.client)
 			return err == nil && list.Services[0].Servers[0].State == state
 		})
 		c, err := net.Dial("tcp", x.tcp.String()) // may see the reset of a pool without servers

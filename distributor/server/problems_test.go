@@ -34,7 +34,7 @@ routes: [{path: /closed, answer: {status: 503}}, {path: /limited, pool: other, r
 		for _, path := range []string{"/", "/closed", "/limited"} {
 			ask("http://" + at.String() + path)
 		}
-		v, err := c.Verdict(t.Context())
+		v, err := api.GetVerdict.Call(t.Context(), c)
 		isCritical := err == nil && v.State == admin.Critical
 		return isCritical && len(v.Problems) == 1 && v.Problems[0].Server == bad
 	})

@@ -17,31 +17,31 @@ import (
 // table returns all /v1 routes. Routes that a director also has return the same types.
 func (s *site) table() routes.Table {
 	shared := routes.Table{
-		routes.Status("Get the state of the listeners and pools", always(s.reporter.status)),
+		routes.Status(api.GetDistributorStatus, "Get the state of the listeners and pools", always(s.reporter.status)),
 		routes.Events(s.awaitEvents),
 		routes.PageLink(func(who string) (string, error) { return s.page.LoginLink(who) }),
 	}
 	return slices.Concat(shared, routes.OfBalancer(s), routes.Table{{
-		Pattern: "GET /v1/distribution", ID: "getDistribution", Roles: routes.Admins,
-		Handler: routes.WithoutBody(always(s.distribution.Load)),
+		Roles:   routes.Admins,
+		Handler: routes.WithoutBody(api.GetDistribution, always(s.distribution.Load)),
 		Doc:     "Get the configuration that the distributor has received from its cluster", Action: access.ReadSpec,
 	}, {
-		Pattern: "GET /v1/certificates", ID: "getCertificates", Roles: routes.Admins,
-		Handler: routes.WithoutBody(always(s.certificateList)),
+		Roles:   routes.Admins,
+		Handler: routes.WithoutBody(api.GetCertificates, always(s.certificateList)),
 		Doc:     "List the certificates and the ACME orders",
 	}, {
-		Pattern: "POST /v1/certificates/retry", ID: "retryOrders", Roles: routes.Admins, Handler: routes.WithBody(s.retryOrders),
+		Roles: routes.Admins, Handler: routes.WithBody(api.RetryCertificates, s.retryOrders),
 		Doc: "Repeat failed ACME orders now",
 	}, {
-		Pattern: "GET /v1/drains", ID: "getDrains", Roles: routes.Viewers.With(access.Deployer),
-		Handler: routes.WithoutBody(s.visibleDrains),
+		Roles:   routes.Viewers.With(access.Deployer),
+		Handler: routes.WithoutBody(api.GetDrains, s.visibleDrains),
 		Doc:     "List the drains of a standalone distributor\nA deployer only sees those in its own pools.",
 	}, {
-		Pattern: "POST /v1/drains", ID: "changeDrains", Roles: routes.Operators.With(access.Deployer),
-		Handler: routes.WithBody(s.adaptDrain), Lacks: func(string) string { return s.Lacks(admin.OpDrain) },
+		Roles:   routes.Operators.With(access.Deployer),
+		Handler: routes.WithBody(api.ChangeDrains, s.adaptDrain), Lacks: func(string) string { return s.Lacks(admin.OpDrain) },
 		Doc: "Start or end a drain on a standalone distributor\nThe older form of POST /v1/servers/drain and undrain, with the same rules.",
 	}, {
-		Pattern: "POST /v1/upgrade", ID: "upgrade", Roles: routes.SocketOnly,
+		Roles:   routes.SocketOnly,
 		Handler: s.upgradeHandler(),
 		Doc:     "Replace the process with the installed program",
 	}}).WithDocument(routes.Info{Kind: admin.Distributor, Daemon: "distributor", Socket: distconf.DefaultSocket})
@@ -70,8 +70,8 @@ func (s *site) adaptDrain(ctx context.Context, in api.DrainRequest) (*api.DrainR
 
 // upgradeHandler returns a handler that may take longer than others.
 func (s *site) upgradeHandler() routes.Handler {
-	h := routes.WithoutBody(func(context.Context) (*api.Upgraded, error) { return s.upgrade() })
-	return routes.Typed[routes.NoBody, api.Upgraded](http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := routes.WithoutBody(api.Upgrade, func(context.Context) (api.Upgraded, error) { return s.upgrade() })
+	return routes.Typed(api.Upgrade, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * upgrade.StartTimeout))
 		h.ServeHTTP(w, r)
 	}))

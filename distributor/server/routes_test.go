@@ -105,7 +105,7 @@ func TestRoles(t *testing.T) {
 	if err != nil || len(drains) != 1 || drains[0].Server != "both" || !strings.HasPrefix(drains[0].Who, "deployer@127.") {
 		t.Errorf("the deployer's drains: %+v, %v", drains, err)
 	}
-	if list, err := as("deployer").Services(t.Context()); err != nil || len(list.Services) != 1 {
+	if list, err := api.GetServices.Call(t.Context(), as("deployer")); err != nil || len(list.Services) != 1 {
 		t.Errorf("the deployer's pools: %+v, %v", list, err)
 	}
 }

@@ -70,9 +70,9 @@ func (s *site) awaitUpgradeSignals(ctx context.Context) {
 }
 
 // upgrade starts a new process, and hands the listeners over to it. After an error, this process serves as before.
-func (s *site) upgrade() (*api.Upgraded, error) {
+func (s *site) upgrade() (api.Upgraded, error) {
 	if !s.upgrading.CompareAndSwap(false, true) {
-		return nil, errUpgrading
+		return api.Upgraded{}, errUpgrading
 	}
 	next, err := s.startSuccessor()
 	if err == nil {
@@ -86,13 +86,13 @@ func (s *site) upgrade() (*api.Upgraded, error) {
 		s.Log.Error("upgrade failed; this process continues to serve", "error", err)
 		s.events.Add(admin.Event{Kind: "upgrade", Level: "error", Text: "upgrade failed: " + err.Error()})
 		_ = s.do(s.exclusive.ctx, s.resumeReload) // fails only while stopping
-		return nil, admin.Refuse(http.StatusInternalServerError, "%v", err)
+		return api.Upgraded{}, admin.Refuse(http.StatusInternalServerError, "%v", err)
 	}
 	s.replaced.Store(true)
 	s.Notifier.MainPID(next.PID)
 	s.Log.Info("a new process has taken over; this one ends with its last connection", "pid", next.PID, "version", next.Version)
 	s.lasting.start(func(ctx context.Context) { s.retire(ctx, next) })
-	return &api.Upgraded{PID: next.PID, Version: next.Version}, nil
+	return api.Upgraded{PID: next.PID, Version: next.Version}, nil
 }
 
 // resumeReload performs a reload that has waited for a failed upgrade.

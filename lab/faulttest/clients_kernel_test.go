@@ -144,7 +144,7 @@ func (cl *clients) read(ctx context.Context, h *host) (*api.Document, error) {
 func document(ctx context.Context, h *host) (*api.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
-	doc, err := h.api.Document(ctx)
+	doc, err := api.GetSpecification.Call(ctx, h.api)
 	if err == nil && doc.Version == "" {
 		err = fmt.Errorf("%s has no specification", h.name)
 	}

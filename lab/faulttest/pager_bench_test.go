@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
@@ -122,7 +123,7 @@ func (s *site) addSinks(h *host, list string) {
 	filetest.Replace(s.t, path, add.Replace(filetest.Read(s.t, path)))
 	reloadDaemons(h)
 	s.await("the sinks of "+h.name, func(ctx context.Context) error {
-		st, err := h.api.Cluster(ctx)
+		st, err := api.GetCluster.Call(ctx, h.api)
 		if err == nil && len(st.Notify) == 0 {
 			return errors.New("it has none")
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/bpf"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/internal/testutil/doccode"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
@@ -209,7 +210,7 @@ func (s *site) checkAnycast(ctx context.Context) error {
 		return errors.New(out)
 	}
 	if s.keepalived == "" {
-		st, err := directors[0].api.Cluster(ctx)
+		st, err := api.GetCluster.Call(ctx, directors[0].api)
 		if err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *agentconf.Config) http.
 		return *cmp.Or(a.Status().Tunnels, &agentconf.Tunnels{}), nil
 	}
 	table := routes.Table{
-		routes.Status("Get the state of the agent and its VIPs", status),
+		routes.Status(api.GetAgentStatus, "Get the state of the agent and its VIPs", status),
 		routes.Verdict(evaluate),
 		routes.Restart(func(ctx context.Context) (gossip.RestartTurn, error) {
 			if m == nil || m.keeper == nil {
@@ -49,7 +49,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *agentconf.Config) http.
 			}
 			return gossip.AwaitRestart(ctx, m.node, initial.Cluster.Names())
 		}),
-		{Pattern: "GET /v1/tunnels", ID: "getTunnels", Roles: routes.SocketOnly, Handler: routes.WithoutBody(tunnels),
+		{Roles: routes.SocketOnly, Handler: routes.WithoutBody(api.GetTunnels, tunnels),
 			Doc: "Get the state of the tunnel devices"},
 	}.WithDocument(routes.Info{Kind: admin.Agent, Daemon: "real-server agent", Socket: api.AgentSocket, SocketOnly: true})
 	return table.ForSocket(routes.Socket{Ready: func(context.Context) error { return readiness(agentRecord(m, cfg(), a.Status())) }})

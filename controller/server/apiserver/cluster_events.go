@@ -35,8 +35,8 @@ func (s *Server) clusterEventsRoute() routes.Route {
 		}
 		return s.clusterEvents(ctx, after), nil
 	}
-	return routes.Route{Pattern: "GET /v1/cluster/events", ID: "getClusterEvents", Roles: routes.Viewers,
-		Handler: routes.WithRequest[routes.NoBody](serve), Doc: "List the events of all directors, oldest first",
+	return routes.Route{Roles: routes.Viewers,
+		Handler: routes.WithQuery(api.GetClusterEvents, serve), Doc: "List the events of all directors, oldest first",
 		Query: map[string]string{"after": "The field next of an earlier response. Only newer events are listed."}}
 }
 

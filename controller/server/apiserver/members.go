@@ -3,16 +3,13 @@ package apiserver
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/spec/edit"
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 )
@@ -36,8 +33,6 @@ func (s *Server) forgetMember(ctx context.Context, q api.Forget) (*api.Forgotten
 	}
 	if slices.Contains(s.director.Voters(), name) {
 		out.Warnings = append(out.Warnings, name+" is still a voter: replace it in cluster.voters")
-	} else if older := gossip.WithoutLifeCycle(s.director.Node); len(older) > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("the earlier release on %s lists %s as having left", strings.Join(older, ", "), name))
 	}
 	if !q.DryRun {
 		s.events.Add(slog.LevelInfo, "gossip", "%s has deleted the member %s", apisocket.Caller(ctx, q.Who), name)

@@ -3,18 +3,19 @@ package apiserver
 import (
 	"context"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/routes"
 )
 
 func (s *Server) restartRoute() routes.Route {
 	route := routes.Restart(s.director.AwaitRestart)
-	route.Query = map[string]string{"drained_members": "Has no effect. Version 0.7 requires `true` while a member of a pool is drained."}
+	route.Query = map[string]string{"drained_members": "Has no effect."}
 	return route
 }
 
 func (s *Server) speakerRestartRoute() routes.Route {
-	return routes.Route{Pattern: "POST /v1/restart/speaker", ID: "awaitSpeakerRestart", Roles: routes.SocketOnly,
-		Handler: routes.WithoutBody(s.director.AwaitSpeakerRestart), Doc: "Wait until the speaker of this host may restart"}
+	return routes.Route{Roles: routes.SocketOnly,
+		Handler: routes.WithoutBody(api.AwaitSpeakerRestart, s.director.AwaitSpeakerRestart), Doc: "Wait until the speaker of this host may restart"}
 }
 
 func (s *Server) releaseRoute() routes.Route {
@@ -24,8 +25,8 @@ func (s *Server) releaseRoute() routes.Route {
 		}
 		return struct{}{}, s.director.ReleaseForRestart(ctx)
 	}
-	return routes.Route{Pattern: "POST /v1/restart/release", ID: "releaseForRestart", Roles: routes.SocketOnly,
-		Handler: routes.WithoutBody(release),
+	return routes.Route{Roles: routes.SocketOnly,
+		Handler: routes.WithoutBody(api.ReleaseForRestart, release),
 		Doc: "Remove the VIPs and release their leases for the next process\n" +
 			"The director stops voting, and exits after two seconds unless it is killed first. It keeps its IPVS table."}
 }

@@ -22,12 +22,12 @@ func (s *Server) serveClients(ctx context.Context, q outcome.Query) (outcome.Rep
 
 func (s *Server) rolloutRoutes() routes.Table {
 	return routes.Table{{
-		Pattern: "POST /v1/rollback", ID: api.RollbackOperation, Roles: routes.Operators, Handler: routes.WithBody(s.serveRevert),
+		Roles: routes.Operators, Handler: routes.WithBody(api.RollBackChange, s.serveRevert),
 		Doc: "Undo the latest change or restore a version, as drover rollback does\nIt never restarts the drain of a command. " +
 			"force and allow_outage need the role admin. An operator gets no secrets.",
 	}, {
-		Pattern: "GET /v1/verifications", ID: api.VerificationsOperation, Roles: routes.Viewers,
-		Handler: routes.WithoutBody(func(context.Context) ([]admin.Verification, error) { return s.Rollout.Verifications(), nil }),
+		Roles:   routes.Viewers,
+		Handler: routes.WithoutBody(api.GetVerifications, func(context.Context) ([]admin.Verification, error) { return s.Rollout.Verifications(), nil }),
 		Doc:     "List the latest changes with verify_seconds that this director has received since its start, with their outcomes",
 	}}
 }

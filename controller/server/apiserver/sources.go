@@ -23,28 +23,28 @@ import (
 func (s *Server) sourceRoutes() routes.Table {
 	writers := routes.Admins.With(access.SourceWriter)
 	return routes.Table{{
-		Pattern: "GET /v1/sources/{name}", ID: "getSource", Roles: writers, Handler: routes.WithRequest[routes.NoBody](s.serveSource),
+		Roles: writers, Handler: routes.WithQuery(api.GetSource, s.serveSource),
 		Doc:    "Get the VIPs and services of a source as YAML text, with the addresses that it may use\nThe role source gets no secrets.",
 		Action: access.ReadSpec,
 	}, {
-		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: writers, Handler: routes.WithRequest[admin.Change](s.changeSource),
+		Roles: writers, Handler: routes.WithRequest(api.ApplySource, s.changeSource),
 		LargeBody: true,
 		Doc: "Replace the VIPs and services of a source on all directors\nIf new VIPs are in use, nothing is changed, and the error has " +
 			"the code address_in_use and lists them in addresses. The role source may use neither force nor keys that affect the host.",
 	}, {
-		Pattern: "POST /v1/sources/{name}/report", ID: "reportSource", Roles: writers, Action: access.Query,
-		Handler: routes.WithRequest[admin.SourceReport](s.serveSourceReport),
+		Roles: writers, Action: access.Query,
+		Handler: routes.WithRequest(api.ReportSource, s.serveSourceReport),
 		Doc:     "Report that the program of a source runs, and get what this director observes about the source",
 	}, {
-		Pattern: "GET /v1/sources/{name}/history", ID: "getSourceHistory", Roles: routes.Viewers.With(access.SourceWriter),
-		Handler: routes.WithRequest[routes.NoBody](func(ctx context.Context, r *http.Request) ([]api.Entry, error) {
+		Roles: routes.Viewers.With(access.SourceWriter),
+		Handler: routes.WithQuery(api.GetSourceHistory, func(ctx context.Context, r *http.Request) ([]api.Entry, error) {
 			l, err := s.sourceLog(ctx, r)
 			return entriesOf(l), err
 		}),
 		Doc: "List the versions of a source, newest first, without their content",
 	}, {
-		Pattern: "GET /v1/sources/{name}/history/{version}", ID: "getSourceVersion", Roles: routes.Admins,
-		Handler: routes.WithRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*api.Entry, error) {
+		Roles: routes.Admins,
+		Handler: routes.WithQuery(api.GetSourceVersion, func(ctx context.Context, r *http.Request) (*api.Entry, error) {
 			l, err := s.sourceLog(ctx, r)
 			if err != nil {
 				return nil, err
@@ -53,8 +53,8 @@ func (s *Server) sourceRoutes() routes.Table {
 		}),
 		Doc: "Get a version of a source with its content", Action: access.ReadSpec,
 	}, {
-		Pattern: "POST /v1/sources/{name}/history/{version}/rollback", ID: "rollBackSource", Roles: routes.Admins,
-		Handler: routes.WithRequest[api.Rollback](s.changeSource),
+		Roles:   routes.Admins,
+		Handler: routes.WithRequest(api.RollBackSource, s.changeSource),
 		Doc:     "Restore a version of a source",
 	}}
 }
