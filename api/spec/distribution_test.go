@@ -43,7 +43,8 @@ func TestDistribution(t *testing.T) {
 	next := f.Spec.Clone()
 	next.Distribution.Routes = next.Distribution.Routes[1:]
 	next.Distribution.Drained = nil
-	if got, want := Compare(&f.Spec, &next), []string{`- route: {path: ["/static", {regexp: "\\.css$"}], pool: other}`, "- drained: web1"}; !slices.Equal(got, want) {
+	differences := []string{`- route: {path: ["/static", {regexp: "\\.css$"}], pool: other}`, "- drained: web1"}
+	if got, want := Compare(&f.Spec, &next), differences; !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	if f.Spec.Hash() == next.Hash() {

@@ -107,7 +107,7 @@ func TestNoFileIsImportedInPart(t *testing.T) {
 			clean + "\x00\x00":                    "has a zero byte",
 			filetest.UTF16(clean)[2:]:             "file:1: has a zero byte",
 			filetest.UTF16(clean) + "#":           "has half a character of UTF-16",
-			strings.ReplaceAll(clean, "\n", "\r"): "file:1: the lines end with CR alone",
+			strings.ReplaceAll(clean, "\n", "\r"): "file:1: the lines end with a bare CR",
 		}
 		if strings.Contains(f.sample, "VALUE") {
 			cases[f.with("a", "gr\xfcn")] = "is not UTF-8, and not only in comments"

@@ -31,7 +31,7 @@ func ReadSource(r io.Reader, name string) (*Source, error) {
 	}
 	text := string(textfile.Lines(b))
 	if inner := strings.Trim(text, "\r\n"); strings.Contains(inner, "\r") && !strings.Contains(inner, "\n") {
-		return nil, fmt.Errorf("%s: the lines end with CR alone: save the file with LF or CRLF", Place{name, 1})
+		return nil, fmt.Errorf("%s: the lines end with a bare CR: save the file with LF or CRLF", Place{name, 1})
 	}
 	return &Source{Name: name, Lines: strings.Split(text, "\n")}, nil
 }

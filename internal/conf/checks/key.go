@@ -16,14 +16,14 @@ type Key struct {
 	// Since is the first release with the key, such as "0.11.0"; "" for the keys of 0.10. It stays, because [Fingerprint] depends on it.
 	Since string
 
-	// Advice for the errors of those who are not among Users. Both are optional.
+	// Advice for the error if a tracker or a pool uses a key that it may not. Both are optional.
 	TrackerKey    string // the key of the tracker itself that has the same effect
 	WhyNotInPools string
 
 	codec // zero for keys that this package does not convert
 }
 
-// Users is the set of those who may use a key, in addition to the services of the specification, which may use all.
+// Users is a set of users of a key. The services of the specification are not listed, because they may use all keys.
 type Users uint8
 
 // Users of keys.
