@@ -32,7 +32,8 @@
 //	with      a YAML mapping with other keys that the example needs; null removes a key
 //	see       a page in docs
 //	page      the kind of file whose reference describes this key, if several kinds have it
-//	secret    the part of the value that only an admin may see: value, field, query, url or arguments (package internal/conf/secrets)
+//	secret    the part of the value that only an admin may see: value, field, query, url or arguments (package internal/conf/secrets);
+//	          or no. A key that accepts any text requires it
 //	names     for a key with a variable name: a regular expression, and an example
 //
 // The text is Markdown, limited to code spans and lines that begin with "- ".

@@ -19,6 +19,8 @@ type description struct {
 
 	def, unset, required, example, with, see, page, names, secret string
 	text                                                          string
+
+	public bool // it has "secret: no"
 }
 
 type listKind int
@@ -109,6 +111,8 @@ func (d *description) addLine(line string) error {
 		d.text += " " + line
 	case !found || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz") != "":
 		d.text = line
+	case line == "secret: no":
+		d.public = true
 	default:
 		field := map[string]*string{
 			"default": &d.def, "unset": &d.unset, "required": &d.required, "example": &d.example,
