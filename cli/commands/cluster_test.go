@@ -142,7 +142,7 @@ func TestCommands(t *testing.T) {
 		{"apply --dry-run -f -", `{"plan":"# nothing to do\n"}`, change(`,"what":"drover apply --dry-run -f -","dry_run":true`), "# nothing to do\n"},
 		{"rollback --if-version 7.3 7.1", changed, `POST /v1/rollback {"version":"7.1","who":"` + connect.User() + `","if_version":"7.3"}`,
 			"version 7.4 is on 2 of 4 directors: d1, d3\n  d2 will get it when it is back: is down\n  d9 will get it when it is back: no answer\n"},
-		{"rollback --source a ../spec", changed, `POST /v1/sources/a/history/..%2Fspec/rollback {"content":"","who":"` + connect.User() + `"}`,
+		{"rollback --source a ../spec", changed, `POST /v1/sources/a/history/..%2Fspec/rollback {"who":"` + connect.User() + `"}`,
 			"version 7.4 is on 2 of 4 directors: d1, d3\n  d2 will get it when it is back: is down\n  d9 will get it when it is back: no answer\n"},
 		{"history", "[" + entry + `,{"version":"7.2","when":"2026-03-01T11:00:00Z","node":"d2","acknowledged":false}]`, "GET /v1/history",
 			"VERSION  WHEN                 WHO      BY  WHAT\n7.3      2026-03-01 12:00:00  me@here  d1  more\n7.2      2026-03-01 11:00:00  -        d2  (not acknowledged yet)\n"},

@@ -16,9 +16,8 @@ func TestDistributorRestartReportsTheOutcome(t *testing.T) {
 		return func(w http.ResponseWriter, _ *http.Request) { routes.WriteJSON(w, status, body) }
 	}
 	for want, upgrade := range map[string]http.HandlerFunc{
-		"process 7 (version 9) has taken over":         respond(http.StatusOK, api.Upgraded{PID: 7, Version: "9"}),
-		"continues to serve: no such file":             respond(http.StatusInternalServerError, admin.Error{Text: "no such file"}),
-		"too old to hand over, and continues to serve": http.NotFound,
+		"process 7 (version 9) has taken over": respond(http.StatusOK, api.Upgraded{PID: 7, Version: "9"}),
+		"continues to serve: no such file":     respond(http.StatusInternalServerError, admin.Error{Text: "no such file"}),
 	} {
 		mux := http.NewServeMux()
 		mux.Handle("POST /v1/upgrade", upgrade)

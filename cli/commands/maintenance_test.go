@@ -1,25 +1,16 @@
 package commands
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
 
 func TestPersistentMaintenance(t *testing.T) {
-	for _, tt := range []struct {
-		name, response string
-		status         int
-	}{
-		{"it is stored", `{"on":true,"persist":true}`, 0},
-		{"an earlier version ignores it", `{"on":true}`, 1},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			d := newDirector(t, 200, tt.response)
-			status, _, errs := drover(t.Context(), "", "maintenance", "on", "--persist", "--director", d.url)
-			if status != tt.status || strings.Contains(errs, "ends at the next restart") != (status != 0) {
-				t.Errorf("got status %d and %q, want status %d", status, errs, tt.status)
-			}
-		})
+	d := newDirector(t, 200, `{"on":true,"persist":true}`)
+	status, _, errs := drover(t.Context(), "", "maintenance", "on", "--persist", "--director", d.url)
+	if want := `POST /v1/maintenance {"on":true,"persist":true}`; status != 0 || !slices.Contains(d.asked, want) {
+		t.Errorf("got status %d, %q and the requests %q, want %s", status, errs, d.asked, want)
 	}
 }
 

@@ -16,10 +16,9 @@ import (
 )
 
 // lastDirector serves the API of a director without a standby, and adds its changes to the log of systemctl.
-func lastDirector(t *testing.T, log, mode string, lease float64, canRelease bool) string {
+func lastDirector(t *testing.T, log, mode string, lease float64) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		missing := r.URL.Path == "/v1/restart" || (r.URL.Path == "/v1/restart/release" && !canRelease)
-		if missing {
+		if r.URL.Path == "/v1/restart" {
 			w.WriteHeader(http.StatusNotFound)
 			return
 		}
@@ -48,30 +47,28 @@ func TestRestartOfAGroupWithoutStandby(t *testing.T) {
 	for _, c := range []struct {
 		name, mode string
 		lease      float64
-		canRelease bool
 		want       string
 	}{
-		{"a long lease", "lease", 3, true, "/v1/restart/release\n" + restart},
-		{"release 0.8", "lease", 3, false, `/v1/maintenance {"on":true,"force":true}` + "\n" + restart},
-		{"a short lease", "lease", 0.35, true, restart},
-		{"no lease", "priority", 3, true, restart},
+		{"a long lease", "lease", 3, "/v1/restart/release\n" + restart},
+		{"a short lease", "lease", 0.35, restart},
+		{"no lease", "priority", 3, restart},
 	} {
 		log := units(t, "drover-director")
-		status, _, errs := drover(t.Context(), "", "restart", "--director", lastDirector(t, log, c.mode, c.lease, c.canRelease), "director")
+		status, _, errs := drover(t.Context(), "", "restart", "--director", lastDirector(t, log, c.mode, c.lease), "director")
 		if got := strings.TrimPrefix(filetest.Read(t, log), "is-active --quiet drover-director\n"); status != 0 || got != c.want {
 			t.Errorf("%s: exit status %d, %q, and the calls\n%s", c.name, status, errs, got)
 		}
 	}
 }
 
-func TestFailedKillEndsTheMaintenance(t *testing.T) {
+func TestFailedKillEndsTheRestart(t *testing.T) {
 	log := units(t, "drover-director")
 	script := filepath.Join(filepath.Dir(log), "systemctl")
 	if err := os.WriteFile(script, []byte(filetest.Read(t, script)+`[ "$1" != kill ]`+"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	status, _, _ := drover(t.Context(), "", "restart", "--director", lastDirector(t, log, "lease", 3, false), "director")
-	if got := filetest.Read(t, log); status != 1 || !strings.HasSuffix(got, `/v1/maintenance {"on":false}`+"\n") {
+	status, _, _ := drover(t.Context(), "", "restart", "--director", lastDirector(t, log, "lease", 3), "director")
+	if got := filetest.Read(t, log); status != 1 || !strings.HasSuffix(got, "--signal=KILL drover-director\n") {
 		t.Errorf("exit status %d, and the calls\n%s", status, got)
 	}
 }

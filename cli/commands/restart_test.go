@@ -145,7 +145,7 @@ func TestRestartWithAnycastVIPs(t *testing.T) {
 // A director without a cluster, or without another director, is restarted as well.
 func TestRestartWithoutSuccessor(t *testing.T) {
 	log := units(t, "drover-director")
-	d := newDirector(t, 404, `{"error":"this director has no cluster"}`)
+	d := newDirector(t, 200, `{"node":"d1","mode":"standalone"}`)
 	status, out, errs := drover(t.Context(), "", "restart", "--director", d.url)
 	if status != 0 || errs != "" || out != restartedOutput || filetest.Read(t, log) != killed+noDistributor {
 		t.Errorf("%d, %q, %q, %q", status, out, errs, filetest.Read(t, log))

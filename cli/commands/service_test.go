@@ -129,6 +129,7 @@ func newRegistry(t *testing.T, content string) *registry {
 			g.watch()
 		}
 	})
+	mux.HandleFunc("POST /v1/members/forget", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
 	mux.HandleFunc("GET /v1/services", func(w http.ResponseWriter, _ *http.Request) {
 		list := g.services
 		list.Pools = []api.Service{}
