@@ -8,6 +8,15 @@
 // In a cluster of more than 32 members, changes of a record reach the directors immediately. Other members receive them with the next full
 // state exchange, which can take minutes. Changes of a director's own records reach all members within a second.
 //
+// # The directory
+//
+// The packages below it build on a node, or on nothing:
+//
+//	gossip           what nodes tell each other: all records, messages and requests
+//	election, lease  which director is active: a pure state machine, and its clock and network
+//	replica          the replicated specification, as opaque documents
+//	echo, tickets    probes of the paths that clients use; the keys of TLS session tickets
+//
 // # Trust
 //
 // Every holder of the key is a member and can send messages in the name of any node, because nodes have no individual identities. Packets

@@ -8,4 +8,6 @@
 // Read the table with [Client.Services]. [Client.ListServices] omits the destinations, and [Client.List] is faster, but can miss entries.
 //
 // A [Client] belongs to the network namespace in which it was created. Commands need CAP_NET_ADMIN.
+//
+// The names of this package stay compatible. Those of the packages below it, such as ipvsadm, which prints a table, can change.
 package ipvs

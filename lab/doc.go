@@ -19,4 +19,7 @@
 // met on every machine. A scenario can also keep the machine busy on purpose, or stall processes at random.
 //
 // The same directory runs in user-mode Linux as an ordinary user, or as root in namespaces of a host whose kernel has IPVS.
+//
+// The directory also has the commands of drover lab (labcommands, actions), its kernel (uml), the benchmarks (bench), and the tests that
+// run the built programs (faulttest, verdicttest, directtest, kubetest).
 package lab

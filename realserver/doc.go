@@ -15,4 +15,12 @@
 //	prove.go      the test that this host does not answer for them
 //	release.go    removing them, also at a stop
 //	status.go     the result
+//
+// This package knows no cluster. The packages below it:
+//
+//	agent            runs it: the file (api/agentconf), the API, and the membership in a cluster
+//	kernel, tunnel   netlink: addresses, devices and tunnels
+//	arpproof         the test whether the kernel answers
+//	listening, load  what the agent reports to the directors: listeners, connections, load
+//	keyfile, splice  keys of session tickets for the web server; direct return for distributors
 package realserver

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"os"
+	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -33,5 +34,21 @@ func TestDirectoriesAreDescribed(t *testing.T) {
 	}
 	if paths < 20 {
 		t.Errorf("only %d paths are found in ARCHITECTURE.md", paths)
+	}
+}
+
+// go doc explains each directory with Go code, except cmd, where each program has its own comment.
+func TestDirectoriesHaveAPackageComment(t *testing.T) {
+	for dir := range rules {
+		if strings.Contains(dir, "/") || dir == "cmd" {
+			continue
+		}
+		found := false
+		sourcesBelow(t, dir, func(name, text string) {
+			found = found || (path.Dir(name) == dir && strings.HasPrefix(text, "// Package "+dir+" "))
+		})
+		if !found {
+			t.Errorf("%s/doc.go must explain the directory", dir)
+		}
 	}
 }
