@@ -94,7 +94,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	_ = json.Unmarshal(refused.Body, e) // it may be the response of another program
 	e.Status, e.Text = refused.Status, refused.Text
 	if isChange(in) {
-		return admin.InferOutcome(e)
+		e.Outcome = cmp.Or(e.Outcome, admin.NotMade) // errors without one precede the change, such as a wrong token
 	}
 	return e
 }

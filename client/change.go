@@ -118,7 +118,7 @@ func (c *Client) AwaitDrain(ctx context.Context, service, server string) error {
 	return c.await(ctx, admin.DrainTarget{Service: service, Server: server}, false)
 }
 
-// AwaitUndrain waits until a server gets new connections again. ctx limits the wait; with a daemon of an earlier release, only ctx ends it.
+// AwaitUndrain waits until a server gets new connections again. ctx limits the wait.
 func (c *Client) AwaitUndrain(ctx context.Context, service, server string) error {
 	return c.await(ctx, admin.DrainTarget{Service: service, Server: server}, true)
 }

@@ -42,7 +42,7 @@ const (
 	OutageRejected = admin.OutageRejected // the kernel rejects the service
 )
 
-// ReportSource reports to the responding director that the program of a source runs. Directors of earlier versions return status 404.
+// ReportSource reports to the responding director that the program of a source runs.
 func (c *Client) ReportSource(ctx context.Context, name string, r SourceReport) (*SourceFeedback, error) {
 	in, out := admin.SourceReport{Program: r.Program, Settings: r.Settings, Problem: r.Problem, Probe: r.Probe}, new(SourceFeedback)
 	if err := c.do(ctx, http.MethodPost, "/v1/sources/"+url.PathEscape(name)+"/report", false, in, out); err != nil {

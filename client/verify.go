@@ -32,12 +32,8 @@ func (c *Client) ApplyAndVerify(ctx context.Context, specification []byte, durat
 	}
 	defer pinned.Close()
 	pinned.conn.Pin()
-	var daemon admin.Daemon
-	if err := pinned.do(ctx, http.MethodGet, "/v1/daemon", false, nil, &daemon); err != nil {
+	if err := pinned.do(ctx, http.MethodGet, "/v1/daemon", false, nil, nil); err != nil { // selects the director
 		return nil, err
-	}
-	if !slices.Contains(daemon.Operations, "getVerifications") { // it would ignore the duration
-		return nil, errors.New("verification needs a newer version of the director; nothing was changed")
 	}
 	result, err := pinned.apply(ctx, specification, duration, o)
 	if err != nil || result.verification == nil {

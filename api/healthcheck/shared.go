@@ -36,20 +36,19 @@ type SharedServer struct {
 	Cause  Cause  `json:"why,omitempty"`
 	Given  uint32 `json:"g,omitempty"` // the weight that its checks assign, plus 1; 0 if they assign none
 
-	Paths *SharedPaths `json:"p,omitempty"` // nil from earlier versions
+	Paths *SharedPaths `json:"p,omitempty"`
 
-	// See [Memory].
+	// See Memory in controller/health.
 	Replied  bool  `json:"re,omitempty"`
 	Late     bool  `json:"la,omitempty"`
 	Unfit    bool  `json:"un,omitempty"`
 	Spared   bool  `json:"sp,omitempty"`
 	KeptLate int64 `json:"kl,omitempty"`
 
-	// See [Verdict].
-	Kept        bool `json:"k,omitempty"`
-	Provisional bool `json:"pv,omitempty"`
-	Rejecting   bool `json:"rj,omitempty"`
-	// Retained is sent together with Provisional, so that directors of earlier versions keep the connections too.
-	Retained bool  `json:"rt,omitempty"`
-	Fault    uint8 `json:"ft,omitempty"`
+	// See Verdict in controller/health.
+	Kept        bool  `json:"k,omitempty"`
+	Provisional bool  `json:"pv,omitempty"`
+	Rejecting   bool  `json:"rj,omitempty"`
+	Retained    bool  `json:"rt,omitempty"`
+	Fault       uint8 `json:"ft,omitempty"`
 }

@@ -32,7 +32,7 @@ func (s *Site) checkElection(r *report) {
 		g := &s.Cluster.Groups[i]
 		if g.Active == "" && !slices.Contains(r.kinds, problem.VIPDown) {
 			r.add(problem.NoActive, problem.Details{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
-				Since: vacantSince(g), Fix: s.vacancyAdvice()})
+				Since: g.VacantSince, Fix: s.vacancyAdvice()})
 		}
 		s.checkAlone(r, g)
 		for _, rival := range g.Rivals {

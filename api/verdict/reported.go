@@ -50,11 +50,7 @@ func ReportOfDistributor(node string, d *api.Distributor) []problem.Problem {
 
 // checkDetected adds the problems that the reporting director has found in its cluster.
 func (s *Site) checkDetected(r *report) {
-	list := s.Cluster.Problems
-	if list == nil { // releases up to 0.6 only have texts
-		list = problem.Remark.Each(s.Cluster.Warnings...)
-	}
-	for _, p := range list {
+	for _, p := range s.Cluster.Problems {
 		if p.InGrace(s.Now) {
 			p.Severity = problem.Notice
 		}

@@ -22,8 +22,7 @@ func Serves(s *api.Service) bool {
 func blocker(s *api.Service) *api.Reason {
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
-		earlier := r.Source == "check" && r.Code == "" // panic mode or the sorry server, on a director of an earlier version
-		if r.Code == api.ReasonNoVIP || r.Code == api.ReasonSorry || r.Code == api.ReasonUnreachable || r.Source == "routers" || earlier {
+		if slices.Contains([]string{api.ReasonNoVIP, api.ReasonSorry, api.ReasonUnreachable}, r.Code) || r.Source == "routers" {
 			return r
 		}
 	}

@@ -87,13 +87,13 @@ func (s *Site) deadPort(vip string) *admin.Tracker {
 	ports := s.portsOf(vip, g)
 	j := slices.IndexFunc(s.Cluster.Trackers, func(t admin.Tracker) bool {
 		retrying := t.State == string(gossip.TrackerStarting) && t.Reason != "" && (t.Groups == nil || slices.Contains(t.Groups, g.Name))
-		return t.Director == g.Active && slices.Contains(ports, s.portOf(&t)) && (t.Fails(g.Name) && !t.Required || retrying)
+		fails := retrying || (t.Fails(g.Name) && !t.Required)
+		return t.Director == g.Active && slices.Contains(ports, t.Port) && fails
 	})
 	if j < 0 || s.hasService(vip) || s.hasBetterStandby(g) {
 		return nil
 	}
 	t := s.Cluster.Trackers[j]
-	t.Port = s.portOf(&t)
 	return &t
 }
 
@@ -104,19 +104,12 @@ func (s *Site) portsOf(vip string, g *api.Group) []uint16 {
 	}
 	for i := range s.Cluster.Trackers {
 		t := &s.Cluster.Trackers[i]
-		if port := s.portOf(t); port != 0 && t.Director == g.Active && (t.Groups == nil || slices.Contains(t.Groups, g.Name)) {
-			return []uint16{port}
+		applies := t.Groups == nil || slices.Contains(t.Groups, g.Name)
+		if t.Port != 0 && t.Director == g.Active && applies {
+			return []uint16{t.Port}
 		}
 	}
 	return nil
-}
-
-// portOf returns the local port that a tracker checks on any director, because earlier versions do not announce it; 0 if there is none.
-func (s *Site) portOf(t *admin.Tracker) uint16 {
-	if i := slices.IndexFunc(s.Cluster.Trackers, func(o admin.Tracker) bool { return o.Name == t.Name && o.Port != 0 }); t.Port == 0 && i >= 0 {
-		return s.Cluster.Trackers[i].Port
-	}
-	return t.Port
 }
 
 // hasBetterStandby reports whether the trackers prefer an eligible standby to the active director of a group.

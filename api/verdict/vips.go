@@ -74,7 +74,7 @@ func (s *Site) leasedVIP(g *api.Group, address string, here *directorstatus.VIPS
 		v.Director = s.Cluster.Node
 		v.setLocal(here)
 	case g.Active == "":
-		v.Director, v.State, v.Since, v.Remark = "none", notServed, vacantSince(g), g.WhyStandby(s.Cluster.Node)
+		v.Director, v.State, v.Since, v.Remark = "none", notServed, g.VacantSince, g.WhyStandby(s.Cluster.Node)
 	case g.Active == s.Cluster.Node:
 		v.setLocal(here)
 	case g.Blocked: // its host answers for the VIPs
@@ -85,9 +85,6 @@ func (s *Site) leasedVIP(g *api.Group, address string, here *directorstatus.VIPS
 	}
 	return v
 }
-
-// vacantSince returns since when a group has had no active director. Earlier versions only report when their own role began.
-func vacantSince(g *api.Group) time.Time { return cmp.Or(g.VacantSince, g.Since) }
 
 func (v *VIP) setLocal(x *directorstatus.VIPStatus) {
 	if x == nil {

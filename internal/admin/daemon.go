@@ -9,7 +9,7 @@ const (
 	Agent       = "agent"
 )
 
-// Daemon is the response to GET /v1/daemon. A daemon without that route is older than release 0.5.
+// Daemon is the response to GET /v1/daemon.
 type Daemon struct {
 	Kind       string   `json:"kind" doc:"director, distributor or agent."`
 	Version    string   `json:"version"`

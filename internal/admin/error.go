@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"strings"
 )
 
 // Outcome is the result of a change that has not come into force, as far as known.
@@ -62,23 +61,6 @@ func WithNotMade(err error) error {
 	}
 	out.Text, out.Outcome = err.Error(), NotMade
 	return &out
-}
-
-// InferOutcome completes an error with which a director of a release without outcomes has responded to a change.
-func InferOutcome(e *Error) *Error {
-	if e.Outcome != "" {
-		return e
-	}
-	for _, phrase := range []string{"not acknowledged", "may have", "did not make the change"} {
-		if strings.Contains(e.Text, phrase) {
-			return UnknownOutcome(errors.New(e.Text))
-		}
-	}
-	e.Outcome = NotMade
-	if e.Text == "the active director has changed just now; try again" {
-		e.Code = LeaderChanged
-	}
-	return e
 }
 
 // Refuse returns an Error with an HTTP status.

@@ -15,7 +15,7 @@ const (
 	NodeRuns    = "running"
 	NodeRejects = "rejected"
 	NodePending = "pending" // it has accepted the change, but did not run it in time
-	NodeUnknown = "unknown" // it is down, does not respond, or is of an earlier release
+	NodeUnknown = "unknown" // it is down, or does not respond
 )
 
 // Node is the state of a distributor or an agent that a change concerns.

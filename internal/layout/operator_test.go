@@ -26,10 +26,12 @@ func sourcesBelow(t *testing.T, dir string, f func(name, text string)) {
 
 // A route that several daemons serve is defined once, in package routes.
 func TestSharedRoutesAreDefinedOnce(t *testing.T) {
-	route, defined := regexp.MustCompile(`"[A-Z]+ /(v1/[^" ]*|metrics)"`), make(map[string]string)
+	route := regexp.MustCompile(`\b(?:With(?:outBody|Body|Query|Request)|Typed)\((api\.\w+)|("GET /metrics")`)
+	defined := make(map[string]string)
 	for _, dir := range []string{"api/routes", "controller/server", "distributor/server", "realserver/agent"} {
 		sourcesBelow(t, dir, func(name, text string) {
-			for _, pattern := range route.FindAllString(text, -1) {
+			for _, m := range route.FindAllStringSubmatch(text, -1) {
+				pattern := m[1] + m[2]
 				if other := defined[pattern]; other != "" && other != dir {
 					t.Errorf("%s defines %s, which %s has too: define it only in api/routes", name, pattern, other)
 				}
@@ -37,7 +39,7 @@ func TestSharedRoutesAreDefinedOnce(t *testing.T) {
 			}
 		})
 	}
-	if defined[`"GET /v1/verdict"`] != "api/routes" {
+	if defined["api.GetVerdict"] != "api/routes" {
 		t.Errorf("the verdict is not among the routes that were found: %v", defined)
 	}
 }
@@ -48,6 +50,15 @@ func TestClientsDoNotDecide(t *testing.T) {
 	sourcesBelow(t, "cli", func(name, text string) {
 		if found := decision.FindString(text); found != "" {
 			t.Errorf("%s: found %q; only daemons evaluate drains and verdicts", name, found)
+		}
+	})
+}
+
+// Commands call the typed routes of package api, so that the compiler checks their requests and responses.
+func TestCommandsSpellNoRoutes(t *testing.T) {
+	sourcesBelow(t, "cli", func(name, text string) {
+		if strings.Contains(text, `"/v1/`) {
+			t.Errorf("%s spells the path of a route: call its value in api/operations.go", name)
 		}
 	})
 }

@@ -146,6 +146,6 @@ type Change struct {
 type Report struct {
 	Uses     []Use     `json:"uses,omitempty"` // of each scope
 	Readings []Reading `json:"readings,omitempty"`
-	// Baselines is the response to [Query.Change]. It is nil in releases up to 0.6.
+	// Baselines is the response to [Query.Change].
 	Baselines []Reading `json:"baselines,omitzero"`
 }

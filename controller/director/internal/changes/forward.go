@@ -21,8 +21,7 @@ import (
 // forwardTimeout limits the wait for the active director, which responds a little earlier even if it does not know the outcome.
 const forwardTimeout = replica.DefaultTimeout + store.OutcomeTimeout + 500*time.Millisecond
 
-// errLeaderChanged is the response to a forwarded change from a director that is not active and has changed nothing. Releases without
-// codes compare its text.
+// errLeaderChanged is the response to a forwarded change from a director that is not active and has changed nothing.
 var errLeaderChanged = &admin.Error{Status: http.StatusServiceUnavailable, Code: admin.LeaderChanged, Outcome: admin.NotMade,
 	Text: "the active director has changed just now; try again"}
 
@@ -126,8 +125,7 @@ func decodeForwarded(answer []byte) (_ *admin.Changed, again bool, _ error) {
 		out.Forwarded = true
 		return &out.Changed, false, nil
 	}
-	err := admin.InferOutcome(&admin.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome,
-		Addresses: out.Addresses})
+	err := &admin.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome, Addresses: out.Addresses}
 	return nil, err.Code == admin.LeaderChanged, err
 }
 
