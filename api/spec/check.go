@@ -23,9 +23,6 @@ type Check struct {
 // SendsBackslash reports whether a UDP check sends a backslash that was probably meant as an escape. Only steps have escapes.
 func (c *Check) SendsBackslash() bool { return c.Kind == checks.UDP && strings.Contains(c.Send, `\`) }
 
-// CheckScript is the type of a check that runs a program.
-const CheckScript = checks.ScriptKind
-
 // CheckHost is a probe that a director adds itself: any reply to a TCP SYN shows that the host of a real server runs. No connection
 // results.
 const CheckHost checks.Kind = "host"

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck/dnat"
 	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/checks"
 )
 
 // nats opens the NAT for health checks.
@@ -65,7 +66,7 @@ type guardedProber struct {
 
 // Probe implements [healthcheck.Prober].
 func (g guardedProber) Probe(ctx context.Context, t healthcheck.Target, mark uint32) (weight int, err error) {
-	if t.Check.Kind == spec.CheckScript {
+	if t.Check.Kind == checks.ScriptKind {
 		if err := g.own().Director.Permit(&t.Check.Script); err != nil {
 			return healthcheck.AsConfigured, err
 		}
