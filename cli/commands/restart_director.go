@@ -119,7 +119,7 @@ func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string,
 }
 
 func restartHandover(group, to string) gossip.Handover {
-	return gossip.Handover{Group: group, To: to, Why: "drover restart, by " + connect.User()}
+	return gossip.Handover{Group: group, To: to, Why: "drover restart", By: connect.User()}
 }
 
 // handOver transfers the groups for which this host's director is active to directors that are ready for them, and reports a failure. It

@@ -63,7 +63,7 @@ func (s *Server) serveHandover(ctx context.Context, h gossip.Handover) (*api.Clu
 	if u := routes.Restricted(ctx); u != nil && (h.To == "" || h.Group != "" || h.Force) {
 		return nil, routes.Forbid(u, "step down, or use --group or --force; it may run drover promote NODE")
 	}
-	if h.By == "" { // earlier clients put their user into the reason
+	if h.By == "" { // Remnant of 0.10: its drover restart puts the user into the reason.
 		h.Why, h.By, _ = strings.Cut(h.Why, ", by ")
 	}
 	if by := apisocket.Caller(ctx, h.By); by != "" {
