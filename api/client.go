@@ -66,9 +66,10 @@ func (c *Client) Remote() bool { return c.conn.Remote() }
 // Pin makes the client stay with the first director that responds.
 func (c *Client) Pin() { c.conn.Pin() }
 
-// Do sends in as JSON unless it is nil, and decodes the response into out unless that is nil. ctx limits the wait. An error
-// is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [admin.Change] that a director may
-// have received, the error is always an [*Error] with its outcome. Over HTTPS, that applies to every request that changes something.
+// Do sends in as JSON unless it is nil, and decodes the response into out unless that is nil. ctx limits the wait. An error is an
+// [*admin.Error] if the daemon rejected the request, and an [*apiconn.NoResponseError] if none responded. If in is a change that a director
+// may have received, the error is always an [*admin.Error] with its outcome. Over HTTPS, that applies to every request that changes
+// something. Commands use [Route.Call] instead.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	_, handover := in.(gossip.Handover)
 	r := apiconn.Request{Method: method, Path: path}
@@ -84,7 +85,8 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		if isChange(in) {
 			return admin.UnknownOutcome(unknown.Err)
 		}
-		return &admin.Error{Status: http.StatusServiceUnavailable, Outcome: admin.Unknown, Text: fmt.Sprintf("%v; drover status shows the state", err)}
+		return &admin.Error{Status: http.StatusServiceUnavailable, Outcome: admin.Unknown,
+			Text: fmt.Sprintf("%v; drover status shows the state", err)}
 	}
 	refused, ok := errors.AsType[*apiconn.ResponseError](err)
 	if !ok {

@@ -160,7 +160,8 @@ func TestInvalidResponses(t *testing.T) {
 			io.WriteString(w, strings.Repeat(" ", length-2)+"{}")
 		})
 		err := c.Do(t.Context(), "GET", "/", nil, new(Cluster))
-		if want := fmt.Sprintf("the response of %s exceeds %d bytes", s.URL+"/", apiconn.MaxBody); good != (err == nil) || !good && err.Error() != want {
+		want := fmt.Sprintf("the response of %s exceeds %d bytes", s.URL+"/", apiconn.MaxBody)
+		if good != (err == nil) || (!good && err.Error() != want) {
 			t.Errorf("%d bytes: %v", length, err)
 		}
 	}

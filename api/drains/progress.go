@@ -109,7 +109,8 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 
 // withRequested corrects the state of a real server whose requested drain has not reached the reconcile loop yet.
 func withRequested(x *api.Server, requested spec.Drain) *api.Server {
-	if !requested.On || x.Drain != nil && (x.Drain.State != admin.Expired || !extends(requested, x.Drain)) {
+	current := x.Drain != nil && (x.Drain.State != admin.Expired || !extends(requested, x.Drain))
+	if !requested.On || current {
 		return x
 	}
 	out := *x

@@ -1,4 +1,5 @@
-// Package sysctls lists the kernel settings that the daemons need, each with its reason. The daemons write them, and the doctor compares them.
+// Package sysctls lists the kernel settings that the daemons need, each with its reason. The daemons write them, and the doctor compares
+// them.
 package sysctls
 
 import (
@@ -27,8 +28,8 @@ type Setting struct {
 //     net/ipv4/ip_forward.c), which direct routing does not use.
 //   - net.ipv4.conf.*.arp_ignore, arp_announce: a director must answer for its VIPs. It resolves its real servers' addresses with the
 //     primary address of their subnet, as the packets that it forwards have a source that is not local (arp_solicit() in net/ipv4/arp.c).
-//   - net.ipv4.conf.*.rp_filter: replies to clients leave by the interface on which the requests arrive. If the routes differ from that, their
-//     administrator must choose the setting.
+//   - net.ipv4.conf.*.rp_filter: replies to clients leave by the interface on which the requests arrive. If the routes differ from that,
+//     their administrator must choose the setting.
 //   - net.ipv4.vs.sloppy_tcp: only a director that takes over connections of another one needs it; see [OfCluster].
 func OfDirector(f *spec.File) []Setting {
 	if !f.Director.Sysctls {
@@ -50,7 +51,8 @@ func OfDirector(f *spec.File) []Setting {
 	}
 	// These come first, because they reset settings of the interfaces (inet_forward_change() in net/ipv4/devinet.c).
 	if masq4 {
-		add("net.ipv4.ip_forward", "1", "replies of real servers with masquerading pass through the director", "Documentation/networking/ip-sysctl.rst", false)
+		add("net.ipv4.ip_forward", "1", "replies of real servers with masquerading pass through the director",
+			"Documentation/networking/ip-sysctl.rst", false)
 	}
 	if masq6 {
 		add(Forwarding6, "1", "replies of real servers with masquerading pass through the director",
@@ -58,9 +60,11 @@ func OfDirector(f *spec.File) []Setting {
 	}
 
 	const vs = "Documentation/networking/ipvs-sysctl.rst"
-	add(ExpireNodest, "1", "if a real server is removed, its clients are notified when they send the next packet; otherwise they would get no response until the connection times out (15 minutes)", vs, false)
+	add(ExpireNodest, "1", "if a real server is removed, its clients are notified when they send the next packet; "+
+		"otherwise they would get no response until the connection times out (15 minutes)", vs, false)
 	add(ExpireTemplates, "1", MovePersistent, vs, false)
-	add("net.ipv4.vs.conn_reuse_mode", "1", "a new connection from a port that the client has used before is scheduled again, so it does not reach a real server with weight 0; this is the default of the kernel, but container tools set it to 0", vs, false)
+	add("net.ipv4.vs.conn_reuse_mode", "1", "a new connection from a port that the client has used before is scheduled again, "+
+		"so it does not reach a real server with weight 0; this is the default of the kernel, but container tools set it to 0", vs, false)
 
 	if f.HasAnycast() {
 		add("net.ipv4.vs.schedule_icmp", "1", "routers may send an ICMP error and its connection to different directors; "+
@@ -68,7 +72,9 @@ func OfDirector(f *spec.File) []Setting {
 	}
 
 	for _, name := range checkInterfaces(f) {
-		add(sysctl.Interface("ipv4", "conf", name, "accept_local"), "1", "the reply to a health check through a VIP has the VIP as its source, which is an address of this host", "Documentation/networking/ip-sysctl.rst; __fib_validate_source() in net/ipv4/fib_frontend.c", true)
+		add(sysctl.Interface("ipv4", "conf", name, "accept_local"), "1",
+			"the reply to a health check through a VIP has the VIP as its source, which is an address of this host",
+			"Documentation/networking/ip-sysctl.rst; __fib_validate_source() in net/ipv4/fib_frontend.c", true)
 	}
 
 	var subnets []string
@@ -79,7 +85,9 @@ func OfDirector(f *spec.File) []Setting {
 	}
 	slices.Sort(subnets)
 	for _, name := range slices.Compact(subnets) {
-		add(sysctl.Interface("ipv4", "conf", name, "promote_secondaries"), "1", "if a VIP is the first address of its subnet, removing it must not remove the other addresses of this host in the subnet", "Documentation/networking/ip-sysctl.rst; __inet_del_ifa() in net/ipv4/devinet.c", true)
+		add(sysctl.Interface("ipv4", "conf", name, "promote_secondaries"), "1",
+			"if a VIP is the first address of its subnet, removing it must not remove the other addresses of this host in the subnet",
+			"Documentation/networking/ip-sysctl.rst; __inet_del_ifa() in net/ipv4/devinet.c", true)
 	}
 	return out
 }
@@ -103,7 +111,8 @@ func checkInterfaces(f *spec.File) []string {
 		throughVIP := slices.ContainsFunc(s.Checks, func(c spec.Check) bool { return c.Path == spec.PathVIP })
 		checked[s.VIP()] = checked[s.VIP()] || throughVIP
 		tunnelled := s.Tunnel.On || slices.ContainsFunc(s.RealServers, func(r spec.RealServer) bool { return r.Forward == ipvs.Tunnel })
-		if tunnelled && s.VIP().Is4() && (throughVIP || s.Pool != "") { // a pool always has a check of its tunnel
+		hasCheck := throughVIP || s.Pool != "" // a pool always has a check of its tunnel
+		if tunnelled && s.VIP().Is4() && hasCheck {
 			names = append(names, "all")
 		}
 	}
@@ -135,14 +144,19 @@ func OfCluster(f *spec.File, synced bool) []Setting {
 	)
 	if synced {
 		// The refresh period must be written first: with both it and the threshold at 0, only changes of state would be sent.
-		add("sync_refresh_period", "10", "an established connection is sent to the standby every 10 seconds, so that a standby that joins later soon knows it", needed)
-		add("sync_threshold", "0 0", "a connection is sent to the standby with the first packet after its handshake instead of the third, which is the default, so that a request in progress is not reset if the active director fails", needed)
-		add("sync_retries", "3", "an active connection is sent up to three more times, 1.25 seconds apart (an eighth of the refresh period), so that a lost datagram is replaced after about a second instead of ten", needed)
-		add("sync_persist_mode", "0", "for persistent services, connections are sent in addition to the server of each client; without the connection, the next packet of an established stream would be reset", vs)
+		add("sync_refresh_period", "10", "an established connection is sent to the standby every 10 seconds, "+
+			"so that a standby that joins later soon knows it", needed)
+		add("sync_threshold", "0 0", "a connection is sent to the standby with the first packet after its handshake instead of the third, "+
+			"which is the default, so that a request in progress is not reset if the active director fails", needed)
+		add("sync_retries", "3", "an active connection is sent up to three more times, 1.25 seconds apart (an eighth of the refresh period), "+
+			"so that a lost datagram is replaced after about a second instead of ten", needed)
+		add("sync_persist_mode", "0", "for persistent services, connections are sent in addition to the server of each client; "+
+			"without the connection, the next packet of an established stream would be reset", vs)
 		add("sync_sock_size", "16777216", "the backup daemon loses fewer messages in a burst; the kernel limits this to net.core.rmem_max", vs)
 		add("sync_ports", "1", "all directors must use the same number of ports, and one thread is enough for the connections of one host", vs)
 	}
-	sloppy, why := "0", "the director resets an unknown TCP connection at once: the schedulers in use would send its packets to an arbitrary real server, which would reset it too, and a flood of such packets would fill the table"
+	sloppy, why := "0", "the director resets an unknown TCP connection at once: the schedulers in use would send its packets to an "+
+		"arbitrary real server, which would reset it too, and a flood of such packets would fill the table"
 	if needsSloppyTCP(&f.Spec, synced) {
 		sloppy, why = "1", "with a scheduler that hashes the client address (sh, mh), an unknown TCP connection reaches the same real server "+
 			"as before and continues"

@@ -21,8 +21,10 @@ func TestHostFiles(t *testing.T) {
 		"files are being copied": {differ(10-1, false), admin.Healthy, different},
 		"lasting difference":     {differ(10, false), admin.Degraded, different},
 		"optional difference":    {differ(10, true), admin.Healthy, different},
-		"invalid line":           {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Problem: access.Problem{Text: "users:2"}}}}, admin.Degraded, "d3: users:2"},
-		"expiry":                 {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Problem: access.Problem{Text: "soon", Notice: true}}}}, admin.Healthy, "d3: soon"},
+		"invalid line": {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Problem: access.Problem{Text: "users:2"}}}},
+			admin.Degraded, "d3: users:2"},
+		"expiry": {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Problem: access.Problem{Text: "soon", Notice: true}}}},
+			admin.Healthy, "d3: soon"},
 	} {
 		var r report
 		(&Site{Cluster: &tc.cluster}).checkHostFiles(&r)

@@ -56,7 +56,8 @@ func TestProblemsOfAnotherDirector(t *testing.T) {
 		want         string
 	}{
 		{"none", "d2", directorstatus.Status{}, nil, "healthy"},
-		{"a rejected file", "d1", directorstatus.Status{File: directorstatus.FileStatus{Rejected: "line 3"}}, nil, "degraded configuration_rejected"},
+		{"a rejected file", "d1", directorstatus.Status{File: directorstatus.FileStatus{Rejected: "line 3"}}, nil,
+			"degraded configuration_rejected"},
 		{"a failed hook", "d2", directorstatus.Status{}, []admin.Hook{{Error: "exit status 1"}}, "degraded hook_failed"},
 		{"a filter of the active director", "d2", directorstatus.Status{Problems: unmarked}, nil, "critical clients_dropped"},
 		{"a filter of the standby", "d1", directorstatus.Status{Problems: unmarked}, nil, "degraded clients_dropped"},

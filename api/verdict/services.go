@@ -199,7 +199,8 @@ func undrainOf(s *api.Service) string {
 	for i := range s.Servers {
 		d := &s.Servers[i]
 		j := slices.IndexFunc(d.Reasons, func(r api.Reason) bool { return r.Source == "specification" })
-		if d.Drain != nil && d.Health != risefall.Down.String() && j >= 0 && len(commands) < maxNamed {
+		couldServe := d.Drain != nil && d.Health != risefall.Down.String()
+		if couldServe && j >= 0 && len(commands) < maxNamed {
 			commands = append(commands, d.Reasons[j].Change)
 		}
 	}

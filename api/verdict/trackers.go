@@ -45,7 +45,8 @@ func (s *Site) checkTrackers(r *report) {
 // hasFitStandby reports whether a group has a live standby on which none of its trackers has found a fault.
 func (s *Site) hasFitStandby(g *api.Group) bool {
 	return slices.ContainsFunc(s.Cluster.Members, func(m api.Member) bool {
-		return m.Role == "director" && m.State == alive && m.Name != g.Active &&
+		liveStandby := m.Role == "director" && m.State == alive && m.Name != g.Active
+		return liveStandby &&
 			!slices.ContainsFunc(s.Cluster.Trackers, func(t admin.Tracker) bool { return t.Director == m.Name && t.Fails(g.Name) && !t.OtherRole })
 	})
 }

@@ -40,7 +40,8 @@ func completionWordsCommand() *cli.Command {
 			if c.NArg() < 1 {
 				return nil
 			}
-			for _, line := range completion.Lines(c.Context, c.App, c.Args().First(), c.Args().Tail(), cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), spec.DefaultSocket)) {
+			for _, line := range completion.Lines(c.Context, c.App, c.Args().First(), c.Args().Tail(),
+				cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), spec.DefaultSocket)) {
 				fmt.Fprintln(c.App.Writer, line)
 			}
 			return nil

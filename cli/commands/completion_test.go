@@ -23,7 +23,8 @@ type known struct{}
 
 func (known) Services() []api.Service {
 	return []api.Service{
-		{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In, Servers: []api.Server{{Name: "a b", Server: "10.0.0.11:80"}, {Name: "c", Server: "10.0.0.12:80"}}},
+		{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In,
+			Servers: []api.Server{{Name: "a b", Server: "10.0.0.11:80"}, {Name: "c", Server: "10.0.0.12:80"}}},
 		{Name: "dns", Service: "UDP 192.0.2.10:53", State: admin.In, Servers: []api.Server{{Name: "c", Server: "10.0.0.12:53"}}},
 		{Name: "mark", Service: "FWM 7 IPv6"},
 	}

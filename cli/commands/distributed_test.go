@@ -41,7 +41,9 @@ func TestExplainPool(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &list); err != nil || status != 0 || errs != "" {
 		t.Fatalf("%d, %v, %q, %q", status, err, out, errs)
 	}
-	if len(list) != 1 || list[0].Pool != "app" || list[0].State != admin.In || len(list[0].Servers) != 1 || list[0].Servers[0].Server != "10.0.0.9:80" || list[0].Servers[0].State != admin.In {
+	wrongPool := len(list) != 1 || list[0].Pool != "app" || list[0].State != admin.In
+	wrongCount := wrongPool || len(list[0].Servers) != 1
+	if wrongCount || list[0].Servers[0].Server != "10.0.0.9:80" || list[0].Servers[0].State != admin.In {
 		t.Errorf("%+v", list)
 	}
 }
@@ -51,9 +53,11 @@ func TestExplainDistributed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	members := []api.Member{{Name: "web1", State: "alive", Agent: &gossip.Agent{Pool: "app", Address: netip.MustParseAddr("10.0.0.11"), Weight: 2}}}
+	members := []api.Member{{Name: "web1", State: "alive", Agent: &gossip.Agent{Pool: "app", Address: netip.MustParseAddr("10.0.0.11"),
+		Weight: 2}}}
 	for name, state := range map[string]string{"l1": "down", "l2": "down", "l3": "failed", "l4": ""} {
-		members = append(members, api.Member{Name: name, State: "alive", Distributor: &gossip.Distributing{Out: map[string]string{"app/10.0.0.9:80": state}}})
+		members = append(members, api.Member{Name: name, State: "alive",
+			Distributor: &gossip.Distributing{Out: map[string]string{"app/10.0.0.9:80": state}}})
 	}
 	slices.SortFunc(members, func(a, b api.Member) int { return strings.Compare(a.Name, b.Name) })
 	const (

@@ -39,10 +39,12 @@ func readAdditions(c *cli.Context) (a additions, err error) {
 			return a, fmt.Errorf("--%s is only for a new cluster: --add takes --servers, --pool, --services and --distributors", flag)
 		}
 	}
-	if a.servers, err = initfiles.ParseNodes(splitList(c.String("servers")), ""); err != nil {
+	a.servers, err = initfiles.ParseNodes(splitList(c.String("servers")), "")
+	if err != nil {
 		return a, fmt.Errorf("--servers: %w", err)
 	}
-	if a.distributors, err = initfiles.ParseNodes(splitList(c.String("distributors")), ""); err != nil {
+	a.distributors, err = initfiles.ParseNodes(splitList(c.String("distributors")), "")
+	if err != nil {
 		return a, fmt.Errorf("--distributors: %w", err)
 	}
 	a.pools, a.defaultPool = splitList(c.String("pool")), !c.IsSet("pool")

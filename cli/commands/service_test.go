@@ -444,10 +444,12 @@ func TestDrainWaitInterrupted(t *testing.T) {
 func someServices() api.Services {
 	since := now.Add(-90 * time.Second)
 	return api.Services{Node: "d1", When: now, Version: "1.4", Counted: []string{"d1", "d2"}, Services: []api.Service{
-		{Name: "web", Service: "TCP 192.0.2.10:80", Command: "-A -t 192.0.2.10:80 -s rr", Scheduler: "rr", Group: "default", Active: "d1", State: admin.In, Pool: "web",
+		{Name: "web", Service: "TCP 192.0.2.10:80", Command: "-A -t 192.0.2.10:80 -s rr", Scheduler: "rr", Group: "default", Active: "d1",
+			State: admin.In, Pool: "web",
 			Counts: api.Counts{Active: 12, Inactive: 30}, Traffic: api.Traffic{Connections: 123456, InPackets: 1000000, InBytes: 9999},
 			Servers: []api.Server{
-				{Name: "a", Server: "10.0.0.11:80", Listed: true, Forward: "Route", Weight: 3, State: admin.In, Since: &since, Counts: api.Counts{Active: 12, Inactive: 30}},
+				{Name: "a", Server: "10.0.0.11:80", Listed: true, Forward: "Route", Weight: 3, State: admin.In, Since: &since,
+					Counts: api.Counts{Active: 12, Inactive: 30}},
 				{Name: "web5", Node: "web5", Server: "10.0.0.15:80", Forward: "Route", Weight: 1, State: api.Out, Reasons: []api.Reason{
 					{Source: "gossip", Text: "web5 has left the cluster", Since: &since, Change: "start drover-realserver on web5"},
 					{Source: "agent", Text: "192.0.2.10 on web5 is absent"}}},
@@ -557,7 +559,8 @@ func TestPaint(t *testing.T) {
 
 // An anycast service is shown with all directors that serve it.
 func TestServedByAllDirectors(t *testing.T) {
-	s := api.Service{Name: "web", Service: "TCP 198.51.100.10:80", State: admin.In, Active: "d1", Announce: "bgp", Directors: []string{"d1", "d2"}, Behind: map[string]string{"d2": "it is in maintenance"}}
+	s := api.Service{Name: "web", Service: "TCP 198.51.100.10:80", State: admin.In, Active: "d1", Announce: "bgp",
+		Directors: []string{"d1", "d2"}, Behind: map[string]string{"d2": "it is in maintenance"}}
 	want := "service web (TCP 198.51.100.10:80) is in, served by d1, d2 (not preferred)\n" +
 		"  - all directors serve it at the same time, and routers share its connections among them (announce: bgp)\n" +
 		"  - d1 decides for all which real servers get connections\n" +
@@ -575,7 +578,8 @@ func TestServedByAllDirectors(t *testing.T) {
 func TestExplainSummarizesHealthyServers(t *testing.T) {
 	s := api.Service{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In}
 	for i := range 12 {
-		s.Servers = append(s.Servers, api.Server{Name: fmt.Sprintf("web%d", i+1), Server: fmt.Sprintf("10.0.0.%d:80", i+11), State: admin.In, Weight: 2, Listed: true, Counts: api.Counts{Active: 3}})
+		s.Servers = append(s.Servers, api.Server{Name: fmt.Sprintf("web%d", i+1), Server: fmt.Sprintf("10.0.0.%d:80", i+11), State: admin.In,
+			Weight: 2, Listed: true, Counts: api.Counts{Active: 3}})
 	}
 	s.Servers = append(s.Servers, api.Server{Name: "web13", Server: "10.0.0.23:80", State: api.Out,
 		Reasons: []api.Reason{{Source: "check", Text: "is down: connection refused", Change: "start the program"}}})

@@ -58,7 +58,8 @@ func checkLine(v *admin.Verdict) string {
 	if len(v.Problems) > 0 && string(v.Problems[0].Severity) == v.State {
 		text += " (" + verdict.Sentence(&v.Problems[0]) + ")"
 	}
-	if i := slices.IndexFunc(v.Problems, func(p problem.Problem) bool { return p.Is(problem.MemberLost) }); i >= 0 && v.State != admin.Healthy {
+	if i := slices.IndexFunc(v.Problems, func(p problem.Problem) bool { return p.Is(problem.MemberLost) }); i >= 0 &&
+		v.State != admin.Healthy {
 		text += "; " + v.Problems[i].Server + ": " + v.Problems[i].Fix // no repair ends this problem
 	}
 	if v.Counts != "" {

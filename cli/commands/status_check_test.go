@@ -51,8 +51,9 @@ func TestHealthyStatusIsShort(t *testing.T) {
 		web.Servers = append(web.Servers, api.Server{Name: "web", State: admin.In})
 	}
 	for _, wide := range []bool{false, true} {
-		v := status.Director{Cluster: c, Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: &api.Services{Services: []api.Service{web}},
-			Now: time.Now(), Wide: wide}
+		v := status.Director{Cluster: c, Local: &directorstatus.Status{Ready: true, Healthy: true},
+			Services: &api.Services{Services: []api.Service{web}},
+			Now:      time.Now(), Wide: wide}
 		v.Result = *verdictOf(&v)
 		var b strings.Builder
 		if err := v.Print(&b); err != nil {

@@ -69,7 +69,8 @@ func TestPrintStandaloneStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := status.Director{Cluster: new(api.Cluster), Local: new(directorstatus.Status), Services: new(api.Services), Now: now.Add(30 * time.Second)}
+	v := status.Director{Cluster: new(api.Cluster), Local: new(directorstatus.Status), Services: new(api.Services),
+		Now: now.Add(30 * time.Second)}
 	for path, out := range map[string]any{"/v1/cluster": v.Cluster, "/v1/status": v.Local, "/v1/services": v.Services} {
 		if err := d.Do(t.Context(), "GET", path, nil, out); err != nil {
 			t.Fatal(err)
@@ -99,15 +100,19 @@ func TestHeadline(t *testing.T) {
 			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: 1 real server out"},
 		{[]api.Service{service(api.Out, server(api.Out))}, "",
 			"1 of 1 VIP served, 0 of 1 service in, 0 of 1 real server in; critical: 1 service out"},
-		{[]api.Service{service(api.Out), service(admin.In, server(admin.In)), service(api.Out, server(admin.Drained))}, "; new configuration rejected",
+		{[]api.Service{service(api.Out), service(admin.In, server(admin.In)), service(api.Out, server(admin.Drained))},
+			"; new configuration rejected",
 			"1 of 1 VIP served, 1 of 3 services in, 1 of 2 real servers in; critical: 2 services out"},
-		{[]api.Service{{State: admin.In, Servers: []api.Server{server(admin.In)}, Reasons: []api.Reason{{Source: "check", Text: "panic mode"}}}}, "",
+		{[]api.Service{{State: admin.In, Servers: []api.Server{server(admin.In)}, Reasons: []api.Reason{{Source: "check", Text: "panic mode"}}}},
+			"",
 			"1 of 1 VIP served, 0 of 1 service in, 1 of 1 real server in; critical: 1 service out"},
 		{[]api.Service{service(admin.In, server(admin.In), api.Server{State: api.Out, Drain: &api.Drain{}})}, "",
 			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: too few real servers"},
 	} {
 		v := status.Director{Cluster: &api.Cluster{Node: "d1", Groups: []api.Group{{Name: "default", Active: "d2", VIPs: []string{"192.0.2.10"}}}},
-			Local: &directorstatus.Status{Ready: true, Healthy: true, Summary: "active for a; standby for b; 0 of 1 VIPs held, 9 services, 9 real servers" + tc.more}, Services: &api.Services{Services: tc.services}}
+			Local: &directorstatus.Status{Ready: true, Healthy: true,
+				Summary: "active for a; standby for b; 0 of 1 VIPs held, 9 services, 9 real servers" + tc.more},
+			Services: &api.Services{Services: tc.services}}
 		v.Result = *verdictOf(&v)
 		if got := v.Headline(); got != tc.want {
 			t.Errorf("got  %s\nwant %s", got, tc.want)

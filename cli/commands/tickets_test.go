@@ -19,10 +19,12 @@ func TestPrintTickets(t *testing.T) {
 	var out bytes.Buffer
 	err := printTickets(&out, []admin.TicketPool{
 		{Pool: "shop", Rotate: 10, Lifetime: 20, Members: []admin.TicketPoolMember{}},
-		{Pool: "web", Version: "7.2", Key: 3, Since: now.Add(-time.Hour), Next: now.Add(11 * time.Hour), Rotate: 12 * 3600, Lifetime: 24 * 3600, Members: []admin.TicketPoolMember{
-			member("web1", true, admin.TicketServer{}), member("web2", false, admin.TicketServer{}), member("web3", false, admin.TicketServer{Error: "exit status 1"}),
-			member("web4", false, admin.TicketServer{Alone: true}), gone,
-		}},
+		{Pool: "web", Version: "7.2", Key: 3, Since: now.Add(-time.Hour), Next: now.Add(11 * time.Hour), Rotate: 12 * 3600, Lifetime: 24 * 3600,
+			Members: []admin.TicketPoolMember{
+				member("web1", true, admin.TicketServer{}), member("web2", false, admin.TicketServer{}),
+				member("web3", false, admin.TicketServer{Error: "exit status 1"}),
+				member("web4", false, admin.TicketServer{Alone: true}), gone,
+			}},
 	}, now)
 	const want = `POOL  KEY       SINCE  NEXT IN  ROTATE   LIFETIME
 shop  none yet  -      -        10s      20s

@@ -25,7 +25,8 @@ func TestTopAsksADistributor(t *testing.T) {
 			Started: began, Engine: "io_uring", Refused: map[string]uint64{"slow_client": 3},
 			Listeners: []api.Listener{{Name: "80", Connections: 7}},
 			Routes:    []api.RouteTraffic{{Name: "path=/static", Requests: 1e9 * asked, Codes: map[string]uint64{"2xx": 1e9 * asked}, P50: 0.00123, P99: 0.25}},
-			Pools:     []admin.BalanceStatus{{Name: "app", Servers: []admin.BalanceServerStatus{{Name: "a", Address: "10.0.0.9:80", State: "down", Active: 2}}}},
+			Pools: []admin.BalanceStatus{{Name: "app", Servers: []admin.BalanceServerStatus{{Name: "a", Address: "10.0.0.9:80", State: "down",
+				Active: 2}}}},
 		})
 	})
 	mux.HandleFunc("GET /v1/services", func(w http.ResponseWriter, _ *http.Request) {

@@ -29,8 +29,9 @@ var formats = map[string]format{
 		specification(func(path string) (*importer.Result, error) { return keepalived.Read(path, keepalived.Options{}) })},
 	"ldirectord": {"# COMMENT\nvirtual=192.0.2.10:80 # COMMENT\n real=10.0.0.1:80 gate\n service=http\n receive=\"VALUE\"\n",
 		specification(ldirectord.Read)},
-	"script": {"#!/bin/sh\n# COMMENT\necho 'COMMENT'\nipvsadm -A -t 192.0.2.10:80 # COMMENT\nipvsadm -a -t 192.0.2.10:80 -r 10.0.0.1\n", rules},
-	"rules":  {"# COMMENT\n-A -t 192.0.2.10:80\n-a -t 192.0.2.10:80 -r 10.0.0.1\n", rules},
+	"script": {"#!/bin/sh\n# COMMENT\necho 'COMMENT'\nipvsadm -A -t 192.0.2.10:80 # COMMENT\nipvsadm -a -t 192.0.2.10:80 -r 10.0.0.1\n",
+		rules},
+	"rules": {"# COMMENT\n-A -t 192.0.2.10:80\n-a -t 192.0.2.10:80 -r 10.0.0.1\n", rules},
 	"haproxy": {"# COMMENT\nlisten a # COMMENT\n mode http\n bind :80\n http-request deny if { path /VALUE }\n server s 10.0.0.1:80\n",
 		distributor(func(path string) (*proxymodel.Site, error) { return haproxy.Read(path) })},
 	"nginx": {"# COMMENT\nserver { # COMMENT\n listen 80;\n location /VALUE { return 403; }\n" +

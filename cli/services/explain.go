@@ -129,8 +129,10 @@ func healthyServers(s *api.Service) (out []api.Server) {
 
 // isHealthy reports whether a real server has no problem to explain.
 func isHealthy(d *api.Server) bool {
-	return d.State == admin.In && len(d.Reasons) == 0 && d.Adaptive == nil &&
-		(d.Handshakes == nil || d.Handshakes.Failed+d.Handshakes.Unanswered == 0)
+	connects := d.Handshakes == nil || d.Handshakes.Failed+d.Handshakes.Unanswered == 0
+	noRemarks := len(d.Reasons) == 0 && d.Adaptive == nil
+	return d.State == admin.In && noRemarks &&
+		connects
 }
 
 // summarizeServers describes healthy real servers in one line.

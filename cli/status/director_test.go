@@ -25,7 +25,8 @@ func TestSessionsWithManyVIPsStayReadable(t *testing.T) {
 }
 
 func TestSimilarProblemsDoNotHideOthers(t *testing.T) {
-	v := admin.Verdict{Problems: append(slices.Repeat([]problem.Problem{{Code: "a", Text: "effect"}}, 1000), problem.Problem{Code: "b", Text: "cause"})}
+	v := admin.Verdict{Problems: append(slices.Repeat([]problem.Problem{{Code: "a", Text: "effect"}}, 1000),
+		problem.Problem{Code: "b", Text: "cause"})}
 	for all, want := range map[bool]int{false: 3, true: 1000} {
 		var out strings.Builder
 		printProblems(&out, &v, all)

@@ -18,7 +18,8 @@ func TestIncidents(t *testing.T) {
 		wide  bool
 		want  string
 	}{
-		{admin.Healthy, true, "INCIDENT SEVERITY SINCE SENT TO PROBLEM host/web2 degraded 1m0s pager web2 is down; it ends when web2 serves again"},
+		{admin.Healthy, true, "INCIDENT SEVERITY SINCE SENT TO PROBLEM host/web2 degraded 1m0s pager web2 is down; " +
+			"it ends when web2 serves again"},
 		{admin.Healthy, false, "the pager still has 1 open incident; drover status -o wide shows everything"},
 		{admin.Degraded, false, ""},
 	} {

@@ -17,7 +17,8 @@ import (
 // siteWith returns a cluster whose last real servers have failed.
 func siteWith(services, perService, failed int) *Director {
 	const why = "the http check of 10.0.0.100:80 failed (not connected: no answer within 1s)"
-	v := &Director{Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: new(api.Services), Now: time.Now(), Paint: output.Paint{On: true},
+	v := &Director{Local: &directorstatus.Status{Ready: true, Healthy: true}, Services: new(api.Services), Now: time.Now(),
+		Paint: output.Paint{On: true},
 		Cluster: &api.Cluster{Node: "director1", Label: "production", Mode: "lease", Spec: gossip.Spec{Hash: "ab"},
 			Groups: []api.Group{{Name: "default", Active: "director2", VIPs: []string{"10.0.0.100"}}},
 			Members: []api.Member{

@@ -148,12 +148,14 @@ func aSample(seconds uint64) *sample {
 		return api.Traffic{Connections: n, InPackets: 10 * n, InBytes: 1000 * n}
 	}
 	s := &sample{services: &api.Services{Node: "d2", When: now.Add(time.Duration(seconds) * time.Second), Version: "7.3", Counted: []string{"d1", "d2"}, Services: []api.Service{
-		{Name: "dns", Service: "UDP 192.0.2.10:53", State: admin.In, Active: "d1", Traffic: traffic(5), Counts: api.Counts{Active: 0, Inactive: 12345}, Servers: []api.Server{
-			{Name: "ns1", Server: "10.0.0.21:53", State: admin.In, Traffic: traffic(5)}}},
-		{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In, Active: "d1", Traffic: traffic(40), Counts: api.Counts{Active: 70, Inactive: 3}, Servers: []api.Server{
-			{Name: "web1", Server: "10.0.0.11:80", State: admin.In, Traffic: traffic(10), Counts: api.Counts{Active: 50}},
-			{Name: "web2", Server: "10.0.0.12:80", State: admin.In, Traffic: traffic(30), Counts: api.Counts{Active: 20, Inactive: 3}},
-			{Name: "web3", Server: "10.0.0.13:80", State: api.Out, Reasons: []api.Reason{{Text: "web3 has left the cluster"}}}}},
+		{Name: "dns", Service: "UDP 192.0.2.10:53", State: admin.In, Active: "d1", Traffic: traffic(5),
+			Counts: api.Counts{Active: 0, Inactive: 12345}, Servers: []api.Server{
+				{Name: "ns1", Server: "10.0.0.21:53", State: admin.In, Traffic: traffic(5)}}},
+		{Name: "web", Service: "TCP 192.0.2.10:80", State: admin.In, Active: "d1", Traffic: traffic(40),
+			Counts: api.Counts{Active: 70, Inactive: 3}, Servers: []api.Server{
+				{Name: "web1", Server: "10.0.0.11:80", State: admin.In, Traffic: traffic(10), Counts: api.Counts{Active: 50}},
+				{Name: "web2", Server: "10.0.0.12:80", State: admin.In, Traffic: traffic(30), Counts: api.Counts{Active: 20, Inactive: 3}},
+				{Name: "web3", Server: "10.0.0.13:80", State: api.Out, Reasons: []api.Reason{{Text: "web3 has left the cluster"}}}}},
 	}}}
 	s.cluster = &api.Cluster{Node: "d2", Groups: []api.Group{{Name: "default", Active: "d1", Role: "standby"}}}
 	return s

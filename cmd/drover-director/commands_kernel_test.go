@@ -51,7 +51,8 @@ func TestUnlistedCommandNeverRuns(t *testing.T) {
 		t.Helper()
 		until(path, func() bool {
 			var v admin.Verdict
-			return ran("listed", 1) && c.table(1, 1) == "" && c.do(1, http.MethodGet, "/v1/verdict", nil, &v) == nil &&
+			checked := ran("listed", 1) && c.table(1, 1) == ""
+			return checked && c.do(1, http.MethodGet, "/v1/verdict", nil, &v) == nil &&
 				slices.ContainsFunc(v.Problems, func(p problem.Problem) bool { return p.Is(problem.ChecksCannotRun) && p.Node == "d2" })
 		})
 		if ran("unlisted", 1) {

@@ -63,7 +63,8 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process, args []string
 			return err
 		}
 	}
-	if err = server.Run(ctx, p, u); err != nil && u.Previous != nil {
+	err = server.Run(ctx, p, u)
+	if err != nil && u.Previous != nil {
 		u.Previous.Fail(err)
 	}
 	return err

@@ -236,14 +236,20 @@ func TestMailWithTLS(t *testing.T) {
 		want   string // of the error
 		said   string
 	}{
-		"opportunistic":                  {&server{starttls: true}, nil, "", "STARTTLS"},
-		"opportunistic, with a CA":       {&server{starttls: true}, func(s *server, m *notifyconf.Mail) { m.CA = write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
-		"opportunistic, with another CA": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.CA = "/none/such" }, "open /none/such: no such file or directory", ""},
-		"off":                            {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Off }, "", "EHLO"},
-		"required":                       {&server{starttls: true}, func(s *server, m *notifyconf.Mail) { m.TLS, m.CA = notifyconf.Required, write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
-		"required, unknown issuer":       {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Required }, "certificate", "STARTTLS"},
-		"required, not offered":          {&server{}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Required }, "the server offers no STARTTLS", "EHLO"},
-		"implicit":                       {&server{implicit: true}, func(s *server, m *notifyconf.Mail) { m.TLS, m.CA = notifyconf.Implicit, write(t, string(s.ca), 0o644) }, "", "EHLO"},
+		"opportunistic": {&server{starttls: true}, nil, "", "STARTTLS"},
+		"opportunistic, with a CA": {&server{starttls: true}, func(s *server, m *notifyconf.Mail) { m.CA = write(t, string(s.ca), 0o644) },
+			"", "STARTTLS"},
+		"opportunistic, with another CA": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.CA = "/none/such" },
+			"open /none/such: no such file or directory", ""},
+		"off": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Off }, "", "EHLO"},
+		"required": {&server{starttls: true},
+			func(s *server, m *notifyconf.Mail) { m.TLS, m.CA = notifyconf.Required, write(t, string(s.ca), 0o644) }, "", "STARTTLS"},
+		"required, unknown issuer": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Required },
+			"certificate", "STARTTLS"},
+		"required, not offered": {&server{}, func(_ *server, m *notifyconf.Mail) { m.TLS = notifyconf.Required },
+			"the server offers no STARTTLS", "EHLO"},
+		"implicit": {&server{implicit: true},
+			func(s *server, m *notifyconf.Mail) { m.TLS, m.CA = notifyconf.Implicit, write(t, string(s.ca), 0o644) }, "", "EHLO"},
 		"plain": {&server{starttls: true, auth: "LOGIN PLAIN"}, func(s *server, m *notifyconf.Mail) {
 			m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
 		}, "", plain},
@@ -253,13 +259,18 @@ func TestMailWithTLS(t *testing.T) {
 		"neither": {&server{starttls: true, auth: "XOAUTH2"}, func(s *server, m *notifyconf.Mail) {
 			m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
 		}, `authentication: the server supports neither PLAIN nor LOGIN, only "XOAUTH2"`, "STARTTLS"},
-		"wrong password": {&server{starttls: true, auth: "PLAIN", answers: map[string]string{"AUTH": "535 5.7.8 no"}}, func(s *server, m *notifyconf.Mail) {
-			m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
-		}, "authentication: the server responded 535 5.7.8 no", plain},
-		"not in the clear": {&server{auth: "PLAIN", answers: map[string]string{"EHLO": "250 AUTH PLAIN"}}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = secret },
+		"wrong password": {&server{starttls: true, auth: "PLAIN", answers: map[string]string{"AUTH": "535 5.7.8 no"}},
+			func(s *server, m *notifyconf.Mail) {
+				m.TLS, m.CA, m.AuthFile = notifyconf.Required, write(t, string(s.ca), 0o644), secret
+			}, "authentication: the server responded 535 5.7.8 no", plain},
+		"not in the clear": {&server{auth: "PLAIN", answers: map[string]string{"EHLO": "250 AUTH PLAIN"}}, func(_ *server, m *notifyconf.Mail) {
+			m.AuthFile = secret
+		},
 			"authentication: the connection is not encrypted", "EHLO"},
-		"everybody may read it": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = write(t, "a:b", 0o644) }, "mode 0644 lets others read", ""},
-		"no password":           {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = write(t, "hunter2", 0o600) }, "the first line is not USER:PASSWORD", ""},
+		"everybody may read it": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = write(t, "a:b", 0o644) },
+			"mode 0644 lets others read", ""},
+		"no password": {&server{starttls: true}, func(_ *server, m *notifyconf.Mail) { m.AuthFile = write(t, "hunter2", 0o600) },
+			"the first line is not USER:PASSWORD", ""},
 	} {
 		s := mailServer(t, tc.server)
 		err := s.mail(func(m *notifyconf.Mail) {

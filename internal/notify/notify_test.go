@@ -82,7 +82,8 @@ func (w *world) troubles() string {
 }
 
 func plainSink(name string, change func(*notifyconf.Sink)) notifyconf.Sink {
-	s := notifyconf.Sink{Name: name, Events: notifyconf.DefaultKinds(), Timeout: notifyconf.DefaultTimeout, RetryFor: notifyconf.DefaultRetryFor, Webhook: &notifyconf.Webhook{URL: "http://127.0.0.1:1/"}}
+	s := notifyconf.Sink{Name: name, Events: notifyconf.DefaultKinds(), Timeout: notifyconf.DefaultTimeout,
+		RetryFor: notifyconf.DefaultRetryFor, Webhook: &notifyconf.Webhook{URL: "http://127.0.0.1:1/"}}
 	if change != nil {
 		change(&s)
 	}
@@ -156,7 +157,8 @@ func TestSlowSinkDoesNotDelayOthers(t *testing.T) {
 		}
 		time.Sleep(notifyconf.DefaultTimeout)
 		synctest.Wait()
-		if s := w.sinkStatus("slow"); s.Error != "no response after 10s" || !s.Failing.Equal(begin.Add(notifyconf.DefaultTimeout)) || s.Failed != 1 {
+		if s := w.sinkStatus("slow"); s.Error != "no response after 10s" || !s.Failing.Equal(begin.Add(notifyconf.DefaultTimeout)) ||
+			s.Failed != 1 {
 			t.Errorf("slow: %+v", s)
 		}
 	})
@@ -386,7 +388,8 @@ func TestSubscriptions(t *testing.T) {
 		for _, e := range []Event{
 			{Text: "1", Kind: notifyconf.Role, Level: slog.LevelWarn}, {Text: "2", Kind: notifyconf.Role, Level: slog.LevelInfo},
 			{Text: "3", Kind: notifyconf.Health, Level: slog.LevelError}, {Text: "4", Kind: notifyconf.Drain, Level: slog.LevelError},
-			{Text: "5", Kind: notifyconf.Role, Level: slog.LevelError, Mark: "another one's"}, {Text: "6", Kind: notifyconf.Role, Level: slog.LevelError},
+			{Text: "5", Kind: notifyconf.Role, Level: slog.LevelError, Mark: "another one's"},
+			{Text: "6", Kind: notifyconf.Role, Level: slog.LevelError},
 		} {
 			w.Add(e)
 		}

@@ -37,7 +37,8 @@ func running(t *testing.T, o Options, f func(*Event) error, names ...string) (n 
 	n.sender = func(*notifyconf.Sink) sender { return &funcSender{f} }
 	var list []notifyconf.Sink
 	for _, name := range names {
-		list = append(list, notifyconf.Sink{Name: name, Events: notifyconf.Kinds, Timeout: time.Second, RetryFor: time.Hour, Script: &notifyconf.Script{}})
+		list = append(list, notifyconf.Sink{Name: name, Events: notifyconf.Kinds, Timeout: time.Second, RetryFor: time.Hour,
+			Script: &notifyconf.Script{}})
 	}
 	n.Set(list)
 	return n, runtest.Start(t, n.Run)

@@ -23,7 +23,8 @@ func TestResponsesAreOneLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Set([]notifyconf.Sink{{Name: "hooks", Timeout: 10 * time.Second, Webhook: &notifyconf.Webhook{URL: "http://" + l.Addr().String() + "/"}}})
+	n.Set([]notifyconf.Sink{{Name: "hooks", Timeout: 10 * time.Second,
+		Webhook: &notifyconf.Webhook{URL: "http://" + l.Addr().String() + "/"}}})
 	out, err := n.Test(t.Context(), "hooks", Event{Text: "x"})
 	if err != nil || len(out) != 1 || out[0].Err == nil {
 		t.Fatalf("%v %+v", err, out)

@@ -67,8 +67,10 @@ func TestScriptErrors(t *testing.T) {
 		"exit status 3":                 shell(t, "exit 3"),
 		"exit status 1: no pager today": shell(t, "echo no pager today >&2; echo more; exit 1"),
 		"signal: terminated":            shell(t, "kill $$"),
-		`cannot be run as "nobody-here": user: unknown user nobody-here`:     {set: &notifyconf.Script{Command: []string{"/bin/true"}, User: "nobody-here"}},
-		"cannot be run: fork/exec /bin/none-such: no such file or directory": {set: &notifyconf.Script{Command: []string{"/bin/none-such"}, User: shell(t, "").set.User}},
+		`cannot be run as "nobody-here": user: unknown user nobody-here`: {set: &notifyconf.Script{Command: []string{"/bin/true"},
+			User: "nobody-here"}},
+		"cannot be run: fork/exec /bin/none-such: no such file or directory": {set: &notifyconf.Script{Command: []string{"/bin/none-such"},
+			User: shell(t, "").set.User}},
 		"no response after 200ms": shell(t, "sleep 60 & sleep 60"),
 	} {
 		begin := time.Now()

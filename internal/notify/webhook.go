@@ -159,7 +159,8 @@ func (w *webhook) secrets() []string {
 func responseText(resp *http.Response, body []byte) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 	text := phrase.Line(resp.Status, maxShown)
-	if line = phrase.Line(line, maxShown); line != "" {
+	line = phrase.Line(line, maxShown)
+	if line != "" {
 		text += ": " + line
 	}
 	return text

@@ -31,7 +31,8 @@ func write(t *testing.T, content string, mode os.FileMode) string {
 }
 
 func event(text string) *Event {
-	return &Event{ID: "d1-7-1", Time: time.Unix(1, 2), Director: "d1", Cluster: "lab", Kind: notifyconf.Health, Text: text, Service: "web", Server: "web1", State: "down"}
+	return &Event{ID: "d1-7-1", Time: time.Unix(1, 2), Director: "d1", Cluster: "lab", Kind: notifyconf.Health, Text: text, Service: "web",
+		Server: "web1", State: "down"}
 }
 
 func TestWebhookPosts(t *testing.T) {
@@ -43,7 +44,8 @@ func TestWebhookPosts(t *testing.T) {
 		w.WriteHeader(http.StatusAccepted)
 	}))
 	defer srv.Close()
-	set := &notifyconf.Webhook{URL: srv.URL + "/x?y=z", Headers: []string{"Authorization: Bearer abc", "X-Team: lb"}, SecretFile: write(t, "top secret\nrest", 0o600)}
+	set := &notifyconf.Webhook{URL: srv.URL + "/x?y=z", Headers: []string{"Authorization: Bearer abc", "X-Team: lb"},
+		SecretFile: write(t, "top secret\nrest", 0o600)}
 	if err := newWebhook(set, "1.2").send(t.Context(), []*Event{event("hello")}); err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +160,8 @@ func TestWebhookLimits(t *testing.T) {
 	}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := try(over, time.Minute, newWebhook(&notifyconf.Webhook{URL: srv.URL}, ""), []*Event{event("x")}); !errors.Is(err, context.Canceled) {
+	if err := try(over, time.Minute, newWebhook(&notifyconf.Webhook{URL: srv.URL}, ""), []*Event{event("x")}); !errors.Is(err,
+		context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -298,7 +298,8 @@ func runScript(t *testing.T, timeout time.Duration, text string, change func(*ch
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	w, err := (&Prober{}).Probe(ctx, healthcheck.Target{Check: c, Place: spec.Place{To: netip.MustParseAddrPort("10.0.0.1:80"), For: netip.MustParseAddr("192.0.2.10")}}, 0)
+	w, err := (&Prober{}).Probe(ctx, healthcheck.Target{Check: c,
+		Place: spec.Place{To: netip.MustParseAddrPort("10.0.0.1:80"), For: netip.MustParseAddr("192.0.2.10")}}, 0)
 	if err != nil {
 		reason = err.Error()
 	}
@@ -317,7 +318,8 @@ func TestScript(t *testing.T) {
 		{`test "$1 $DROVER_VIP $DROVER_RIP $DROVER_PORT $PWD" = "a b 192.0.2.10 10.0.0.1 80 /"`, nil, healthcheck.AsConfigured, ""},
 		{`test -z "$HOME$USER"`, nil, healthcheck.AsConfigured, ""},
 		{`echo no disk; echo more; exit 3`, nil, healthcheck.AsConfigured, "exit status 3: no disk"},
-		{`head -c 100000 /dev/zero | tr '\0' x; exit 1`, nil, healthcheck.AsConfigured, "exit status 1: " + strings.Repeat("x", program.MaxWords)},
+		{`head -c 100000 /dev/zero | tr '\0' x; exit 1`, nil, healthcheck.AsConfigured,
+			"exit status 1: " + strings.Repeat("x", program.MaxWords)},
 		{`kill -9 $$`, nil, healthcheck.AsConfigured, "signal: killed"},
 		{`exit 1`, dynamic, healthcheck.AsConfigured, "exit status 1"},
 		{`exit 0`, dynamic, healthcheck.AsConfigured, ""},

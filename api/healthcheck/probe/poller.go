@@ -14,8 +14,8 @@ import (
 	"github.com/drover-lb/drover/api/healthcheck"
 )
 
-// Poller implements [healthcheck.Poller] with epoll, for HTTP checks and for TCP checks without steps. It only decides on ordinary outcomes,
-// and leaves all others to the code of its [Prober], so that both have the same results.
+// Poller implements [healthcheck.Poller] with epoll, for HTTP checks and for TCP checks without steps. It only decides on ordinary
+// outcomes, and leaves all others to the code of its [Prober], so that both have the same results.
 type Poller struct {
 	prober *Prober
 	fd     int      // of the epoll instance

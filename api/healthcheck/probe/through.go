@@ -75,7 +75,8 @@ func (w *wire) own(c net.Conn) netip.AddrPort {
 }
 
 func (w *wire) untouched() error {
-	return &healthcheck.TableError{Why: fmt.Errorf("packets to %s do not pass the filter of the checks, or have lost their mark", w.target.Place.Via.Addr)}
+	return &healthcheck.TableError{Why: fmt.Errorf("packets to %s do not pass the filter of the checks, or have lost their mark",
+		w.target.Place.Via.Addr)}
 }
 
 // fromPort connects to the real server from a port that no other probe uses.

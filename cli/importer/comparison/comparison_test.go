@@ -169,15 +169,18 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 		}
 	}
 	differs := slices.ContainsFunc(s.Report(), func(note importer.Note) bool {
-		return note.Outcome != importer.Translated && !slices.ContainsFunc(s.Closures, func(c proxymodel.Closure) bool { return c.Explains(note) })
+		return note.Outcome != importer.Translated && !slices.ContainsFunc(s.Closures, func(c proxymodel.Closure) bool {
+			return c.Explains(note)
+		})
 	})
 	if n.configurations++; !differs && len(s.Closures) == 0 {
 		n.exact++
 	}
 	for i, r := range requests {
 		// An import rejects an invalid reported address at a rule on the proxy's network.
-		r.unusual = r.unusual || after[i].status == http.StatusBadRequest && slices.Contains(r.fields, "X-Who: mallory") &&
+		forgedClient := after[i].status == http.StatusBadRequest && slices.Contains(r.fields, "X-Who: mallory") &&
 			slices.ContainsFunc(s.Listeners, func(l *proxymodel.Listener) bool { return l.ClientHeader == "X-Who" })
+		r.unusual = r.unusual || forgedClient
 		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" && !reportsRepeated(s, r) {
 			return fmt.Sprintf("%s\nrequest %+v\nbefore %+v\nafter  %+v\n%s", why, r, before[i], after[i], text)
 		}

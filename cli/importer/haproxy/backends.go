@@ -96,7 +96,9 @@ func (t *translator) dynamicBackend(l *line, format string, s state) proxymodel.
 	}
 	out := use(table.fallback)
 	for _, e := range slices.Backward(table.entries) {
-		out = proxymodel.Branch(t.match(x, e.matcher, s).Of(l.st), func() proxymodel.Rules { return use(e.value) }, func() proxymodel.Rules { return out })
+		out = proxymodel.Branch(t.match(x, e.matcher, s).Of(l.st), func() proxymodel.Rules { return use(e.value) }, func() proxymodel.Rules {
+			return out
+		})
 	}
 	return out
 }

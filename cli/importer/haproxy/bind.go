@@ -311,7 +311,8 @@ func (t *translator) requireServerName(rules proxymodel.Rules) proxymodel.Rules 
 		}
 	}
 	b.st.Approximate("for a name that no certificate has now, the handshake succeeds, and requests get 421")
-	return proxymodel.If(known.Not(), proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: b.st}), rules)
+	return proxymodel.If(known.Not(), proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}},
+		By: b.st}), rules)
 }
 
 // namesOf returns the host names of the first certificate in a file, or nil.

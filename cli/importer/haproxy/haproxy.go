@@ -97,7 +97,8 @@ func (t *translator) listener(b *bind) {
 	s := b.section
 	t.frontend = &frontend{bind: b, front: s, http: t.readsRequests(s), budget: maxSteps, pools: map[poolKey]backend{},
 		limits: map[*line]bool{}}
-	l := &proxymodel.Listener{Addresses: []string{b.address}, Port: b.port, Protocol: proxymodel.TCP, From: []*proxymodel.Section{s.notes}, By: b.st}
+	l := &proxymodel.Listener{Addresses: []string{b.address}, Port: b.port, Protocol: proxymodel.TCP, From: []*proxymodel.Section{s.notes},
+		By: b.st}
 	causes := slices.Concat(t.closedAll, b.causes, t.frontendSettings(l))
 	if causes != nil {
 		t.site.CloseListener(l, causes...)

@@ -26,7 +26,8 @@ var wholeCookie = regexp.MustCompile(`^\^?\(\^?(?:[\w=-]*\.[*+]|\(\?:\.\(\?![^()
 // addsCookieAttributes reports whether the rule only appends attributes such as Secure to cookies.
 func (r *rule) addsCookieAttributes() bool {
 	attributes, keeps := strings.CutPrefix(r.arg(2), `\1`)
-	return strings.HasPrefix(r.verb, "replace-") && strings.EqualFold(r.arg(0), "Set-Cookie") && wholeCookie.MatchString(r.arg(1)) &&
+	replacesCookie := strings.HasPrefix(r.verb, "replace-") && strings.EqualFold(r.arg(0), "Set-Cookie") && wholeCookie.MatchString(r.arg(1))
+	return replacesCookie &&
 		keeps && proxymodel.IsCookieAttributes(attributes)
 }
 
@@ -69,7 +70,8 @@ func (r *rule) applyEdit(e edit, err error, s state) proxymodel.Rules {
 		if strings.EqualFold(e.Name, "Host") || proxymodel.CheckHeader(proxymodel.Header{Op: proxymodel.OpRemove, Name: e.Name}, true) != nil {
 			return proxymodel.Close(r.st, err)
 		}
-		r.st.Omit(err.Error() + "; the field is " + map[bool]string{true: "not added", false: "removed"}[s.inResponse && e.Op == proxymodel.OpAdd])
+		r.st.Omit(err.Error() + "; the field is " + map[bool]string{true: "not added", false: "removed"}[s.inResponse &&
+			e.Op == proxymodel.OpAdd])
 	}
 	switch {
 	case !s.inResponse:
@@ -116,7 +118,8 @@ func (t *translator) forwarded(e edit) edit {
 	}
 	scheme := map[bool]string{false: "http", true: "https"}[t.bind.ssl]
 	byDefault := map[string]string{"x-forwarded-for": "{client}", "x-forwarded-proto": scheme, "x-forwarded-host": proxymodel.HostWithPort}
-	e.implied = e.Op == proxymodel.OpRemove || !e.unknown && e.Value != "" && byDefault[strings.ToLower(e.Name)] == e.Value
+	isDefault := !e.unknown && e.Value != "" && byDefault[strings.ToLower(e.Name)] == e.Value
+	e.implied = e.Op == proxymodel.OpRemove || isDefault
 	if e.Op == proxymodel.OpAdd {
 		e.Op = proxymodel.OpSet
 	}

@@ -130,8 +130,9 @@ func sendRequest(r *reader, l *line, c *proxymodel.Check) {
 
 func expectResponse(r *reader, l *line, c *proxymodel.Check) {
 	negated, kind, value := expectation(l)
+	expectsStatus := kind == "status" || (kind == "rstatus" && proxymodel.ValidRegexp(value))
 	switch {
-	case (kind == "status" || kind == "rstatus" && proxymodel.ValidRegexp(value)) && c.Status == nil:
+	case expectsStatus && c.Status == nil:
 		if c.Status = statuses(kind, value, negated); c.Status == nil {
 			r.fail(l, errCheck)
 		}

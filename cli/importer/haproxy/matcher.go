@@ -59,7 +59,8 @@ func (m matcher) value(text string) (proxymodel.Value, error) {
 		return proxymodel.Value{Match: proxymodel.Regexp, Text: "(?:^|[" + delimiters + "])" + regexp.QuoteMeta(strings.Trim(text, delimiters)) +
 			"(?:[" + delimiters + "]|$)"}
 	}
-	kinds := map[string]proxymodel.Match{"": proxymodel.Exact, "str": proxymodel.Exact, "beg": proxymodel.Begins, "end": proxymodel.Ends, "sub": proxymodel.Contains,
+	kinds := map[string]proxymodel.Match{"": proxymodel.Exact, "str": proxymodel.Exact, "beg": proxymodel.Begins, "end": proxymodel.Ends,
+		"sub": proxymodel.Contains,
 		"reg": proxymodel.Regexp}
 	switch kind, ok := kinds[m.how]; {
 	case ok:

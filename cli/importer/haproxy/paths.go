@@ -44,13 +44,14 @@ func (r *rule) rewrite() (p proxymodel.Path, err error) {
 	withQuery := !strings.HasSuffix(r.verb, "-path")
 	text := r.arg(0)
 	m := substitution.FindStringSubmatch(text)
+	plainExpression := m != nil && proxymodel.ValidRegexp(m[1]) && !strings.Contains(m[1], "|")
 	switch {
 	case strings.HasPrefix(r.verb, "replace"):
 		p = proxymodel.Path{Regexp: text, To: backreference.ReplaceAllString(strings.ReplaceAll(r.arg(1), `\/`, "/"), "$${$1}")}
 		if withQuery && !p.ReplacesPrefix() {
 			return p, errors.New("a route cannot rewrite path and query together; use replace-path")
 		}
-	case m != nil && !withQuery && proxymodel.ValidRegexp(m[1]) && !strings.Contains(m[1], "|"):
+	case plainExpression && !withQuery:
 		rest := proxymodel.Group(regexp.MustCompile(m[1]).NumSubexp() + 1)
 		p = proxymodel.Path{Regexp: m[1] + "(.*)$", To: backreference.ReplaceAllString(m[2], "$${$1}") + rest}
 	case strings.Contains(text, "%[path]"):

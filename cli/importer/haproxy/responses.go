@@ -178,7 +178,8 @@ func (r *rule) redirect(s state) proxymodel.Rules {
 	}
 	path, groups := s.path.Template()
 	to := func(location string) proxymodel.Rules {
-		a := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: location, Status: x.status}, Response: x.cookies}, By: r.st}
+		a := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: location, Status: x.status},
+			Response: x.cookies}, By: r.st}
 		return r.finish(s, a, func(a proxymodel.Action) proxymodel.Rules { return proxymodel.RedirectOn(r.bind.port, a, groups) })
 	}
 	if x.kind == "location" {

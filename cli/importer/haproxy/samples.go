@@ -186,7 +186,8 @@ func (t *translator) matchConnection(x sample, m matcher, s state) (_ proxymodel
 	case "ssl_fc_sni":
 		return proxymodel.Constant(t.bind.ssl).And(matchServerName(m)), true
 	case "ssl_c_used", "ssl_fc_has_crt":
-		verified := proxymodel.Constant(t.bind.verifies()).And(proxymodel.Test(proxymodel.KeyCertificate, "", proxymodel.Value{Match: proxymodel.Present}))
+		verified := proxymodel.Constant(t.bind.verifies()).And(proxymodel.Test(proxymodel.KeyCertificate, "",
+			proxymodel.Value{Match: proxymodel.Present}))
 		return m.boolean(verified), true
 	case "ssl_c_verify": // a distributor ends the handshake if it is not 0
 		return proxymodel.Constant(t.bind.ssl).And(m.number(0)), true
@@ -200,7 +201,9 @@ func matchServerName(m matcher) proxymodel.Cond {
 	}
 	spelled, out := matcher{how: m.how}, proxymodel.Never
 	for _, p := range m.patterns {
-		if v, err := m.value(p.text); p.fold && err == nil && (v.Match != proxymodel.Regexp || proxymodel.ValidRegexp(v.Text)) {
+		v, err := m.value(p.text)
+		valid := err == nil && (v.Match != proxymodel.Regexp || proxymodel.ValidRegexp(v.Text))
+		if p.fold && valid {
 			out = out.Or(proxymodel.TestServerName(v))
 		} else {
 			spelled.patterns = append(spelled.patterns, p)
@@ -271,9 +274,11 @@ func testPath(p proxymodel.Path, values []proxymodel.Value, decoded bool) proxym
 		}
 	}
 	isLiteral := func(v proxymodel.Value) bool {
-		return strings.Contains(v.Text, ";") || !decoded && (strings.Contains(v.Text, "%") || !p.Changed() && proxymodel.DependsOnEscapes(v))
+		seesEscapes := strings.Contains(v.Text, "%") || (!p.Changed() && proxymodel.DependsOnEscapes(v))
+		return strings.Contains(v.Text, ";") || (!decoded && seesEscapes)
 	}
-	if !decoded && p.Changed() && !slices.ContainsFunc(values, isLiteral) && slices.ContainsFunc(values, proxymodel.DependsOnEscapes) {
+	rawButChanged := !decoded && p.Changed()
+	if rawButChanged && !slices.ContainsFunc(values, isLiteral) && slices.ContainsFunc(values, proxymodel.DependsOnEscapes) {
 		encoded, unknown := testField(proxymodel.Target, "^[^?]*%"), proxymodel.Unknown(nil, errChangedPath)
 		return p.Test(values...).And(encoded.Not()).Or(encoded.And(unknown))
 	}

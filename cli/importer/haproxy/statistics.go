@@ -47,7 +47,8 @@ func (t *translator) statistics(s state, then step) proxymodel.Rules {
 	by := lines[0]
 	strip := proxymodel.Path{}
 	if dir != "/" {
-		strip = proxymodel.Path{Regexp: proxymodel.Value{Match: proxymodel.Begins, Text: dir}.Expression() + "(.*)$", To: "/" + proxymodel.Group(1)}
+		strip = proxymodel.Path{Regexp: proxymodel.Value{Match: proxymodel.Begins, Text: dir}.Expression() + "(.*)$",
+			To: "/" + proxymodel.Group(1)}
 	}
 	inPage := proxymodel.Test(proxymodel.KeyPath, "", proxymodel.Value{Match: proxymodel.Begins, Text: dir})
 	entry := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: dir, Status: 302}}, By: by.st}
@@ -87,7 +88,8 @@ func (t *translator) statisticsAccess(lines []*line, s state) (p proxymodel.Poli
 		}
 	}
 	if users != nil {
-		p.BasicAuth = &proxymodel.BasicAuth{Users: users, Realm: proxymodel.Realm(cmp.Or(s.proxy.last("stats", "realm").word(2), "HAProxy Statistics"))}
+		p.BasicAuth = &proxymodel.BasicAuth{Users: users, Realm: proxymodel.Realm(cmp.Or(s.proxy.last("stats", "realm").word(2),
+			"HAProxy Statistics"))}
 	}
 	return p, causes
 }

@@ -144,7 +144,7 @@ func testServerName(values []proxymodel.Value, fold bool) proxymodel.Cond {
 	var spelled []proxymodel.Value
 	out := proxymodel.Never
 	for _, v := range values {
-		if fold || v.Match == proxymodel.Regexp && strings.HasPrefix(v.Text, "(?i)") {
+		if fold || (v.Match == proxymodel.Regexp && strings.HasPrefix(v.Text, "(?i)")) {
 			out = out.Or(proxymodel.TestServerName(v))
 		} else {
 			spelled = append(spelled, v)
@@ -220,7 +220,8 @@ func (t *translator) testAddress(v proxymodel.Value) proxymodel.Cond {
 func testPath(p proxymodel.Path, values ...proxymodel.Value) proxymodel.Cond {
 	return anyOf(values, func(v proxymodel.Value) proxymodel.Cond {
 		if !p.Changed() && strings.Contains(strings.ReplaceAll(v.Text, "[^;", ""), ";") {
-			encoded := proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, proxymodel.Value{Match: proxymodel.Regexp, Text: `^[^?]*(?:%[^?]*;|;[^?]*%)`})
+			encoded := proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target,
+				proxymodel.Value{Match: proxymodel.Regexp, Text: `^[^?]*(?:%[^?]*;|;[^?]*%)`})
 			unknown := proxymodel.Unknown(nil, errors.New("a route cannot compare paths that have both parameters and percent-encoding"))
 			return p.Test(v).Or(proxymodel.Test(proxymodel.KeyHeader, proxymodel.Target, proxymodel.RawPath.Embed(v))).Or(encoded.And(unknown))
 		}

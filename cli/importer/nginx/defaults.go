@@ -24,6 +24,7 @@ func noteDefaults(s *proxymodel.Site) {
 	if slices.ContainsFunc(s.Pools, func(p *proxymodel.Pool) bool { return len(p.Servers) > 1 && (p.MaxFails == nil || *p.MaxFails > 0) }) {
 		s.AddCaveat("by default, a server is ejected after 3 consecutive failures until it works again; nginx ejects it after 1, for 10s")
 	}
-	s.AddCaveat("timeouts that are not written: " + proxymodel.DefaultTimeouts() + "; nginx has 60s, but 75s between requests and 10m in stream")
+	s.AddCaveat("timeouts that are not written: " + proxymodel.DefaultTimeouts() +
+		"; nginx has 60s, but 75s between requests and 10m in stream")
 	s.AddCaveat(proxymodel.KeepAliveCaveat)
 }

@@ -23,7 +23,7 @@ func (t *translator) headerLimit() proxymodel.HeaderLimit {
 		lowest = headerBuffers{min(lowest.count, own[s].count), min(lowest.size, own[s].size)}
 	}
 	for s, b := range own {
-		if b.size > lowest.size || b.count > lowest.count && lowest.size < proxymodel.MaxHeaderSize {
+		if b.size > lowest.size || (b.count > lowest.count && lowest.size < proxymodel.MaxHeaderSize) {
 			cmp.Or(s.scope.last("large_client_header_buffers"), s.directive).st.Approximate(
 				"the smallest buffers of all servers on the port apply; raise header_limit of the listener to accept larger headers")
 		}
@@ -36,7 +36,8 @@ func (s *server) headerBuffers() headerBuffers {
 	out := headerBuffers{4, 8 << 10}
 	if d := s.take("large_client_header_buffers"); d != nil {
 		count, err := strconv.Atoi(d.arg(0))
-		if size, ok := proxymodel.ParseSize(d.arg(1)); ok && err == nil && count > 0 && size >= proxymodel.MinHeaderSize {
+		validCount := err == nil && count > 0
+		if size, ok := proxymodel.ParseSize(d.arg(1)); ok && validCount && size >= proxymodel.MinHeaderSize {
 			out = headerBuffers{min(count, proxymodel.MaxHeaderFields), min(size, proxymodel.MaxHeaderSize)}
 			if out.count*size > proxymodel.MaxHeaderSize {
 				d.st.Differs(headerCeiling)

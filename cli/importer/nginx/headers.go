@@ -90,7 +90,8 @@ func (l *leaf) requestHeader(d *directive, to target) (h proxymodel.Header, ok b
 	if strings.Contains(text, "{user}") && l.scope.last("auth_basic") == nil {
 		err = errors.New("a distributor knows the user only with basic_auth")
 	}
-	if h = (proxymodel.Header{Op: proxymodel.OpSet, Name: name, Value: text}); err == nil {
+	h = proxymodel.Header{Op: proxymodel.OpSet, Name: name, Value: text}
+	if err == nil {
 		err = proxymodel.CheckHeader(h, true)
 	}
 	switch {

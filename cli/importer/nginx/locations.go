@@ -173,7 +173,9 @@ func (t *translator) locate(s state) proxymodel.Rules {
 		if len(list) == 0 {
 			return t.content(s)
 		}
-		return proxymodel.Branch(list[0].Cond, func() proxymodel.Rules { return t.enter(list[0], s) }, func() proxymodel.Rules { return from(list[1:]) })
+		return proxymodel.Branch(list[0].Cond, func() proxymodel.Rules { return t.enter(list[0], s) }, func() proxymodel.Rules {
+			return from(list[1:])
+		})
 	}
 	return from(append(final, tentative...))
 }
@@ -235,13 +237,15 @@ func (t *translator) enter(c choice, s state) proxymodel.Rules {
 	d.st.Done("")
 	var methods []proxymodel.Value
 	for _, m := range d.args {
-		if methods = append(methods, proxymodel.Value{Text: strings.ToUpper(m)}); strings.EqualFold(m, "GET") {
+		methods = append(methods, proxymodel.Value{Text: strings.ToUpper(m)})
+		if strings.EqualFold(m, "GET") {
 			methods = append(methods, proxymodel.Value{Text: "HEAD"})
 		}
 	}
 	limited := s // nginx skips the rewrite directives of the location for other methods
 	limited.scope = &scope{outer: s.scope, block: d.block, of: c.directive, conditional: true}
-	return proxymodel.Branch(proxymodel.Test(proxymodel.KeyMethod, "", methods...).Not(), func() proxymodel.Rules { return t.content(limited) }, rest)
+	return proxymodel.Branch(proxymodel.Test(proxymodel.KeyMethod, "", methods...).Not(),
+		func() proxymodel.Rules { return t.content(limited) }, rest)
 }
 
 const noAccelRedirect = "a distributor does not follow X-Accel-Redirect, so clients get the server's own, usually empty, response"

@@ -20,7 +20,8 @@ func (t *translator) refuseMisdirected(s *server, rules proxymodel.Rules) proxym
 	if t.socket.namesDiffer != "" {
 		by.st.Approximate(t.socket.namesDiffer)
 	}
-	refusal := proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: by.st, From: s.section})
+	refusal := proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: by.st,
+		From: s.section})
 	names, _ := s.serverNames()
 	exact := slices.DeleteFunc(slices.Clone(names), func(v proxymodel.Value) bool { return v.Match != proxymodel.Exact })
 	wildcards := slices.DeleteFunc(names, func(v proxymodel.Value) bool { return v.Match == proxymodel.Exact })

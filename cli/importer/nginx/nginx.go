@@ -33,7 +33,8 @@ func Read(path string) (*proxymodel.Site, error) {
 
 // refusals has TRACE and paths that leave the root. A regular expression cannot count segments, so it matches every .. segment.
 var refusals = []proxymodel.Refusal{
-	{Atom: proxymodel.Atom{Key: proxymodel.KeyHeader, Name: proxymodel.Target, Values: []proxymodel.Value{{Match: proxymodel.Regexp, Text: `^[^?]*/\.\.(?:[/?]|$)`}}},
+	{Atom: proxymodel.Atom{Key: proxymodel.KeyHeader, Name: proxymodel.Target,
+		Values: []proxymodel.Value{{Match: proxymodel.Regexp, Text: `^[^?]*/\.\.(?:[/?]|$)`}}},
 		Status: 400},
 	{Atom: proxymodel.Atom{Key: proxymodel.KeyMethod, Values: []proxymodel.Value{{Text: "TRACE"}}}, Status: 405},
 }

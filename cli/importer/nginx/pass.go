@@ -99,7 +99,9 @@ func (l *leaf) pass(d *directive) proxymodel.Rules {
 func (l *leaf) maxBodySize(to target) string {
 	d := l.take("client_max_body_size")
 	text := strings.ToLower(cmp.Or(d.arg(0), "1m"))
-	if size, ok := proxymodel.ParseSize(text); l.buffersRequests(to) && (!ok || size == 0 || size > 16<<20) { // not ok: gigabytes
+	size, ok := proxymodel.ParseSize(text)
+	large := !ok || size == 0 || size > 16<<20 // not ok: gigabytes
+	if l.buffersRequests(to) && large {
 		d.st.Differs("a body above 16 MiB is streamed, so the servers must accept chunks if the client sends no Content-Length")
 	}
 	return text
@@ -146,7 +148,8 @@ func (l *leaf) variablePath(to target) (proxymodel.Path, error) {
 	if uri == requestPath && keepsQuery {
 		return proxymodel.Path{}, nil
 	}
-	if proxymodel.HasGroups(uri) && (l.groups == "" || l.triesExpressions(to.arg(0), 0)) || keepsQuery && strings.Contains(uri, "?") {
+	unknownGroups := proxymodel.HasGroups(uri) && (l.groups == "" || l.triesExpressions(to.arg(0), 0))
+	if unknownGroups || (keepsQuery && strings.Contains(uri, "?")) {
 		return proxymodel.Path{}, errPathVariable
 	}
 	if !keepsQuery {

@@ -101,7 +101,8 @@ func (t *translator) listenAddresses(d *directive) (addresses []string, port int
 		return nil, 0, false
 	case slices.Contains(d.args, "udp") || strings.HasPrefix(s, distconf.SocketPrefix):
 		cause := proxymodel.Cause{By: d.st, Err: errors.New("a distributor listens only on TCP ports; directors balance UDP")}
-		t.site.Closures = append(t.site.Closures, proxymodel.Closure{Subject: d.summary(), Effect: "now has no listener", Causes: []proxymodel.Cause{cause}})
+		t.site.Closures = append(t.site.Closures, proxymodel.Closure{Subject: d.summary(), Effect: "now has no listener",
+			Causes: []proxymodel.Cause{cause}})
 		return nil, 0, false
 	}
 	host, portText := s, "80"

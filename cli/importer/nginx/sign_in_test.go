@@ -79,7 +79,8 @@ func TestLoginDoesNotReturnToItself(t *testing.T) {
 		r := importtest.Import(t, Read, upstreams+"server { "+login+others+" }")
 		set := slices.ContainsFunc(r.Site.Listeners[0].Rules, func(rule proxymodel.Rule) bool {
 			isLogin := rule.Pool != "" && rule.ForwardAuth == nil
-			return isLogin && slices.Contains(rule.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: "X-Auth-Request-Redirect", Value: "{path}{query}"})
+			return isLogin && slices.Contains(rule.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: "X-Auth-Request-Redirect",
+				Value: "{path}{query}"})
 		})
 		if set != want {
 			t.Errorf("%q: got\n%s", others, r.Text)

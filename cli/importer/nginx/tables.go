@@ -171,8 +171,11 @@ func (t *translator) firstTable(text string) (name string, b *table) {
 func (t *translator) triesExpressions(text string, depth int) bool {
 	return slices.ContainsFunc(variable.FindAllString(text, -1), func(v string) bool {
 		b := t.tables[variableName(v)]
-		return b != nil && (depth > 3 || t.triesExpressions(b.source, depth+1) ||
-			slices.ContainsFunc(b.entries, func(e entry) bool { return e.keys[0].Match == proxymodel.Regexp }))
+		if b == nil {
+			return false
+		}
+		return depth > 3 || t.triesExpressions(b.source, depth+1) ||
+			slices.ContainsFunc(b.entries, func(e entry) bool { return e.keys[0].Match == proxymodel.Regexp })
 	})
 }
 
@@ -193,7 +196,8 @@ func (t *translator) bind(text string, s state, then func(state) proxymodel.Rule
 	b.st.Done("")
 	out := with(b.fallback)
 	for _, e := range slices.Backward(b.entries) {
-		out = proxymodel.Branch(t.selects(b, e, s.with(name, lostValue)), func() proxymodel.Rules { return with(e.value) }, func() proxymodel.Rules { return out })
+		out = proxymodel.Branch(t.selects(b, e, s.with(name, lostValue)), func() proxymodel.Rules { return with(e.value) },
+			func() proxymodel.Rules { return out })
 	}
 	return out
 }

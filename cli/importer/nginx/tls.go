@@ -158,7 +158,8 @@ func (s *server) serverNames() (out []proxymodel.Value, complete bool) {
 	complete = true
 	for _, name := range s.names {
 		for _, v := range hostValues(name) {
-			if (v.Match == proxymodel.Exact || v.Match == proxymodel.Below) && proxymodel.IsHostName(v.Text) && strings.Trim(v.Text, "0123456789.") != "" {
+			isName := proxymodel.IsHostName(v.Text) && strings.Trim(v.Text, "0123456789.") != ""
+			if (v.Match == proxymodel.Exact || v.Match == proxymodel.Below) && isName {
 				out = append(out, v)
 			} else {
 				complete = false
@@ -194,5 +195,6 @@ func (t *translator) rejectHandshakes(rules proxymodel.Rules) proxymodel.Rules {
 	if by == nil {
 		return rules
 	}
-	return proxymodel.If(rejected.Of(by.st), proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: by.st}), rules)
+	return proxymodel.If(rejected.Of(by.st),
+		proxymodel.Do(proxymodel.Action{Settings: proxymodel.Settings{Answer: &proxymodel.Answer{Status: 421}}, By: by.st}), rules)
 }
