@@ -244,9 +244,8 @@ func scaleDirector(name string) error {
 	}
 	reg := prometheus.NewRegistry()
 	ev := events.NewLog(log)
-	var d *director.Director // set before the engine runs
-	engine := health.New(health.Options{Prober: &probe.Prober{}, Log: log, Event: ev.Health, Viewed: func() { d.Viewed() }})
-	d, err = director.New(director.Options{File: file, Path: path, DataDir: filepath.Join(dir, name), Health: engine, Announce: ann.AnnounceNow, Event: ev.Director, Log: log, Registry: reg,
+	engine := health.New(health.Options{Prober: &probe.Prober{}, Log: log, Event: ev.Health})
+	d, err := director.New(director.Options{File: file, Path: path, DataDir: filepath.Join(dir, name), Health: engine, Announce: ann.AnnounceNow, Event: ev.Director, Log: log, Registry: reg,
 		Controller: controller.Options{Kernel: scaleKernel{kerneltest.New("lo")}, Log: log, Registry: reg}})
 	if err != nil {
 		return err

@@ -37,13 +37,11 @@ type Options struct {
 	Log    *slog.Logger
 	// Event is called for each change of a server's state, and must not block.
 	Event func(Event)
-	// Viewed is called after each new View, and must not block.
-	Viewed func()
 	// Poller runs the probes that it supports instead of the Prober; nil for none. [Engine.Run] closes it.
 	Poller healthcheck.Poller
 }
 
-// Event is a change of a service or of one of its real servers. Existing programs read its flags, which result in the kind and level of a notification.
+// Event is a change of a service or of one of its real servers. Its flags result in the kind and level of a notification.
 type Event struct {
 	Service string // name of the service
 	Server  string // name of the server; "" if the event is about the service
@@ -61,6 +59,7 @@ type Engine struct {
 	view    atomic.Pointer[View]
 	private atomic.Pointer[plan.State]
 	changed chan struct{} // capacity 1
+	viewed  chan struct{} // capacity 1
 	wake    chan struct{} // capacity 1
 	results chan result
 	probes  atomic.Uint64
@@ -197,14 +196,12 @@ func New(o Options) *Engine {
 	if o.Event == nil {
 		o.Event = func(Event) {}
 	}
-	if o.Viewed == nil {
-		o.Viewed = func() {}
-	}
 	o.InFlight = cmp.Or(o.InFlight, DefaultInFlight)
 	e := &Engine{
 		opts: o, log: o.Log, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), results: make(chan result, o.InFlight),
 		current: &spec.Spec{}, targets: make(targetSet), services: make(map[ipvs.Key]*service), dirty: make(map[ipvs.Key]bool),
 		tabled: make(map[netip.Addr]tabled), checks: make(map[spec.Check]*spec.Check), origin: time.Now(),
+		viewed: make(chan struct{}, 1),
 	}
 	e.marks.first = o.Marks
 	e.view.Store(&View{})
@@ -218,6 +215,9 @@ func (e *Engine) String() string { return "health checks" }
 
 // Changed receives a value when View or Private may have changed.
 func (e *Engine) Changed() <-chan struct{} { return e.changed }
+
+// Viewed receives a value after each new View. It has one receiver, in addition to that of Changed.
+func (e *Engine) Viewed() <-chan struct{} { return e.viewed }
 
 // View returns the current view.
 func (e *Engine) View() View { return *e.view.Load() }

@@ -100,7 +100,7 @@ func Run(ctx context.Context, opts Options) error {
 	guarded := guardedProber{prober, func() *spec.File { return d.director.Specification.Own() }}
 	d.health = health.New(health.Options{Prober: guarded, Direct: func() bool { return prober.NAT.Open() != nil },
 		Marks: file.Director.CheckMark, Log: log.With("component", "health"),
-		Event: d.events.Health, Viewed: d.viewed, Poller: newPoller(prober, log), Routed: nexthop.Routed})
+		Event: d.events.Health, Poller: newPoller(prober, log), Routed: nexthop.Routed})
 	co, err := d.controllerOptions(k)
 	if err != nil {
 		return err
@@ -146,13 +146,6 @@ type wiring struct {
 	pager         *incident.Pager
 	director      *director.Director
 	clients       *clientwatch.Monitor
-}
-
-// viewed is called when the health checks may have new results.
-func (d *wiring) viewed() {
-	if d.director != nil { // set before the checks run
-		d.director.Viewed()
-	}
 }
 
 // controllerOptions returns the controller options that do not depend on the cluster.
