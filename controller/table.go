@@ -68,12 +68,13 @@ type vipState interface {
 
 // table reconciles the kernel's IPVS table with the specification, the health of the real servers and their drains.
 type table struct {
-	opts    *Options
-	log     *slog.Logger
-	kernel  Table
-	vips    vipState
-	metrics *metrics
-	added   addedServers
+	listings chan []ipvs.ServiceEntry // see [Controller.Listings]
+	opts     *Options
+	log      *slog.Logger
+	kernel   Table
+	vips     vipState
+	metrics  *metrics
+	added    addedServers
 	// save writes the state file if changed is true or the last attempt failed.
 	save func(changed bool)
 	// requestPass requests a full reconciliation after a delay.
@@ -150,6 +151,7 @@ var _ tableState = (*table)(nil)
 // newTable returns a table without a specification. Call connect before using it. The fields with the names of the functions describe them.
 func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save func(changed bool)) *table {
 	return &table{
+		listings:    make(chan []ipvs.ServiceEntry),
 		opts:        opts,
 		log:         opts.Log,
 		kernel:      opts.Kernel,
@@ -349,8 +351,11 @@ func (t *table) readAndCorrect(ctx context.Context) {
 		return
 	}
 	t.correct(ctx, t.observe(entries))
-	if t.verified && t.opts.Verified != nil {
-		t.opts.Verified(t.asBalancing(entries))
+	if t.verified {
+		select {
+		case t.listings <- t.asBalancing(entries):
+		default:
+		}
 	}
 }
 

@@ -14,14 +14,20 @@ import (
 func TestVerifiedListings(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		var listings atomic.Int64
-		w.start(manyServices("10.0.0.1"), func(o *Options) {
-			o.Verified = func(listing []ipvs.ServiceEntry) {
-				listings.Add(1)
-				if len(listing) != 11 || len(listing[0].Destinations) != len(listing[1].Destinations) {
-					t.Errorf("got an incomplete table with %d services", len(listing))
+		w.start(manyServices("10.0.0.1"))
+		go func(offered <-chan []ipvs.ServiceEntry) {
+			for {
+				select {
+				case <-t.Context().Done():
+					return
+				case listing := <-offered:
+					listings.Add(1)
+					if len(listing) != 11 || len(listing[0].Destinations) != len(listing[1].Destinations) {
+						t.Errorf("got an incomplete table with %d services", len(listing))
+					}
 				}
 			}
-		})
+		}(w.c.Listings())
 		time.Sleep(w.interval + time.Millisecond)
 		before := listings.Load()
 		time.Sleep(3 * listEvery)

@@ -38,7 +38,6 @@ import (
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
-	"github.com/drover-lb/drover/ipvs"
 )
 
 // Options are the command line options of a director.
@@ -166,7 +165,6 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 		NextHop:   nexthop.Set,
 		Health:    d.health,
 		Drained:   d.events.Drained,
-		Verified:  func(listing []ipvs.ServiceEntry) { d.watcher.OfferListing(listing) },
 	}
 	if d.shortcut != nil {
 		o.Shortcut = d.shortcut

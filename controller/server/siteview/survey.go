@@ -35,14 +35,6 @@ func (s *Reader) ObserveServices(ctx context.Context, o ServiceObserver) error {
 // not call [Reader.ObserveServices]. Call it before Watcher.Run.
 func (s *Reader) ShareSurveys(newObserver func() ServiceObserver) { s.newObserver = newObserver }
 
-// OfferListing offers a current listing of the kernel's table to [Watcher.Run]. It does not block.
-func (w *Watcher) OfferListing(listing []ipvs.ServiceEntry) {
-	select {
-	case w.listings <- listing:
-	default:
-	}
-}
-
 // surveySchedule decides when Watcher.Run evaluates the site.
 type surveySchedule struct {
 	listings <-chan []ipvs.ServiceEntry

@@ -30,18 +30,21 @@ func TestSurveySchedule(t *testing.T) {
 		{"no listings", time.Minute, time.Hour, []time.Duration{62 * second, 124 * second}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, start := NewWatcher(nil, nil, nil), time.Now()
+			listings, start := make(chan []ipvs.ServiceEntry), time.Now()
 			go func() {
 				for {
 					select {
 					case <-t.Context().Done():
 						return
 					case <-time.After(tc.offers):
-						s.OfferListing([]ipvs.ServiceEntry{{}})
+						select {
+						case listings <- []ipvs.ServiceEntry{{}}:
+						default:
+						}
 					}
 				}
 			}()
-			schedule := surveySchedule{listings: s.listings}
+			schedule := surveySchedule{listings: listings}
 			for _, want := range tc.want {
 				if listing := schedule.await(t.Context(), tc.pause); time.Since(start) != want || (listing != nil) != tc.borrowed {
 					t.Errorf("%s: a survey after %s with the listing %v, want %s", tc.name, time.Since(start), listing, want)

@@ -16,7 +16,6 @@ import (
 	"github.com/drover-lb/drover/controller/pager/incident"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/ipvs"
 )
 
 const (
@@ -84,15 +83,14 @@ func (s *Reader) Ready(ctx context.Context) error {
 
 // Watcher evaluates the verdict regularly.
 type Watcher struct {
-	site     *Reader
-	events   *events.Log
-	log      *slog.Logger
-	listings chan []ipvs.ServiceEntry // unbuffered, so that a listing is never stale
+	site   *Reader
+	events *events.Log
+	log    *slog.Logger
 }
 
 // NewWatcher returns a Watcher of a site.
 func NewWatcher(site *Reader, ev *events.Log, log *slog.Logger) *Watcher {
-	return &Watcher{site: site, events: ev, log: log, listings: make(chan []ipvs.ServiceEntry)}
+	return &Watcher{site: site, events: ev, log: log}
 }
 
 // Run adds events for the changes of the verdict and its problems, and shares this director's part of it, until ctx ends.
@@ -102,7 +100,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	sharing.Go(func() { w.site.shareProblems(ctx, w.log) })
 	sharing.Go(func() { hostwatch.Run(ctx, w.site.director.Node, w.log, w.site.doctorSubject) })
 	r := newReporter(w.site, w.events)
-	schedule := surveySchedule{listings: w.listings, hurry: w.events.RoleChanged()}
+	schedule := surveySchedule{listings: w.site.director.Controller.Listings(), hurry: w.events.RoleChanged()}
 	for pause := verdictInterval; ; {
 		listing := schedule.await(ctx, pause)
 		if ctx.Err() != nil {
