@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
-	"net/netip"
 	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
@@ -77,8 +75,7 @@ func Run(ctx context.Context, opts Options) error {
 	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log), shortcut: fastPath}
 	d.events.Restore(opts.DataDir)
 	d.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	d.announcer, err = arp.NewAnnouncer(arp.Options{Log: log, Remind: arp.RouterRecovery,
-		Confirm: func(vips ...netip.Addr) { d.repeat(vips...) }})
+	d.announcer, err = newAnnouncer(log)
 	if err != nil {
 		return err
 	}
@@ -133,8 +130,7 @@ func Run(ctx context.Context, opts Options) error {
 type wiring struct {
 	Options
 	registry      *prometheus.Registry
-	announcer     *arp.Announcer
-	repeat        func(...netip.Addr) // set before the announcer runs
+	announcer     *announcer
 	events        *events.Log
 	notifications *events.Notifications
 	health        *health.Engine
@@ -152,7 +148,7 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 	keeper, err := sysctl.New(sysctl.Options{State: filepath.Join(d.StateDir, "sysctl.json"), Holder: "director"})
 	o := controller.Options{
 		Kernel:    k,
-		Announcer: &announcer{Announcer: d.announcer, log: d.Log, epochs: make(map[arp.Claim]uint64)},
+		Announcer: d.announcer,
 		Sysctls:   keeper,
 		StateDir:  d.StateDir,
 		Log:       d.Log,
@@ -190,7 +186,6 @@ func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
 	if d.director, err = director.New(o); err != nil {
 		return err
 	}
-	d.repeat = d.director.GuardRepetitions(d.announcer.Repeat)
 	d.clients = d.newClientMonitor(k)
 	d.notifications.SetDirector(d.director)
 	d.pager = d.notifications.NewPager(d.Log)
@@ -234,13 +229,8 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 	site := page.New(d.server, answers, d.Log)
 	d.server.SetLoginLink(site.LoginLink)
 	helpers.Go(func() error { site.Run(rest, file.HTTP); return nil })
-	helpers.Go(func() error {
-		err := d.announcer.Run(rest)
-		if err != nil {
-			problem.DaemonFault.Log(d.Log, "the announcer has failed, VIPs are no longer announced", err)
-		}
-		return err
-	})
+	helpers.Go(func() error { return d.announcer.run(rest) })
+	helpers.Go(func() error { d.announcer.repeat(rest, d.director); return nil })
 	helpers.Go(func() error {
 		defer stopProber() // before the fence, which may have created the shared queueing discipline
 		return d.health.Run(rest)
