@@ -2,7 +2,6 @@ package director
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
 
 	"github.com/drover-lb/drover/api/spec"
@@ -13,9 +12,6 @@ import (
 	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/internal/admin"
 )
-
-// DryRun returns the changes that a specification would make to this director's IPVS table, as JSON text.
-type DryRun func(ctx context.Context, next *spec.Spec) (json.RawMessage, error)
 
 // InUse returns those of the claimed addresses that other hosts use, with descriptions of these hosts.
 type InUse func(context.Context, []arp.Claim) map[netip.Addr]string

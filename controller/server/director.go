@@ -101,7 +101,7 @@ func Run(ctx context.Context, opts Options) error {
 	if err != nil {
 		return err
 	}
-	o := director.Options{File: file, Controller: co, InUse: configcheck.AddressesInUse}
+	o := director.Options{File: file, Controller: co, Table: k.Services, InUse: configcheck.AddressesInUse}
 	fencing := "none: a standalone director needs no lease"
 	if file.Cluster != nil {
 		if err := process.RaisePriority(); err != nil {
@@ -173,7 +173,6 @@ func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
 	o.Path, o.DataDir, o.Health, o.Announce = d.Config, d.DataDir, d.health, d.announcer.AnnounceNow
 	o.Waiting, o.Event, o.Log, o.Registry = d.Notifier.Waiting, d.events.Director, d.Log, d.registry
 	// The director calls these functions only once it runs.
-	o.DryRun = func(ctx context.Context, next *spec.Spec) (json.RawMessage, error) { return d.server.DryRun(ctx, next) }
 	o.EditDrain = func(ctx context.Context, order json.RawMessage, ch *admin.Change) (func(*admin.Changed), error) {
 		return d.server.EditDrain(ctx, order, ch)
 	}
@@ -197,7 +196,7 @@ func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
 func (d *wiring) addAPI(o *director.Options, k hostKernel, guard string) {
 	dir := d.director
 	files, keys := hostfiles.New(dir, d.health.ProbeLoad, d.events, d.Log), newTickets(dir, d.events, d.Log)
-	view := siteview.New(siteview.Options{Director: dir, Table: k.Services, CheckMark: o.File.Director.CheckMark, Health: d.health,
+	view := siteview.New(siteview.Options{Director: dir, Health: d.health,
 		Notifications: d.notifications, Clients: d.clients, Files: files, Tickets: keys, Fencing: guard, Pager: d.pager,
 		Unfenced: o.Fence == nil && !dir.Settings.Standalone, Faults: func() []problem.Problem { return problem.Logged(d.Log) }})
 	changes := rollout.New(rollout.Options{Node: dir.Node, Specification: dir.Specification, Verdict: view.Verdict, Services: view.Services,

@@ -79,14 +79,13 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	}
 	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks,
 		Announce: announcer.AnnounceNow, Event: eventLog.Director, Log: log,
-		Registry: reg, Offline: true, Controller: controller.Options{Kernel: k}}
+		Registry: reg, Offline: true, Table: table.Services, Controller: controller.Options{Kernel: k}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
 		o.Announce = func(...netip.Addr) {}
 	}
 	var s *Server
 	o.Replaced = func(full *spec.Spec) { s.View.SetSpec(full) }
-	o.DryRun = func(ctx context.Context, next *spec.Spec) (json.RawMessage, error) { return s.DryRun(ctx, next) }
 	o.EditDrain = func(ctx context.Context, order json.RawMessage, ch *admin.Change) (func(*admin.Changed), error) {
 		return s.EditDrain(ctx, order, ch)
 	}
@@ -100,7 +99,7 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	files := hostfiles.New(d, checks.ProbeLoad, eventLog, log)
 	keys := keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Policy: file.Spec.TicketPolicy,
 		Active: func() (uint64, bool) { return 1, true }})
-	view := siteview.New(siteview.Options{Director: d, Table: table.Services, Health: checks, Notifications: notifications, Files: files,
+	view := siteview.New(siteview.Options{Director: d, Health: checks, Notifications: notifications, Files: files,
 		Tickets: keys, Unfenced: file.Cluster != nil})
 	s = New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
@@ -173,14 +172,10 @@ func TestKeysForInvitedNodesOnly(t *testing.T) {
 	})
 }
 
-// standalone returns the API of a standalone director that does not run. c replaces its controller unless it is nil.
-func standalone(t *testing.T, text string, c *controller.Controller, k apiKernel) *Server {
+// standalone returns the API of a standalone director that does not run. Its controller uses the kernel k, and its API table.
+func standalone(t *testing.T, text string, k *kerneltest.Kernel, table apiKernel) *Server {
 	t.Helper()
-	s := joinedOn(t, t.TempDir(), text, slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false, kerneltest.New("lo", "eth0"), k)
-	if c != nil {
-		s.director.Controller = c
-	}
-	return s
+	return joinedOn(t, t.TempDir(), text, slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false, k, table)
 }
 
 // A key operation is rejected, or its result is reported for each node, so that no remaining key is believed to be removed.

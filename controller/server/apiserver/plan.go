@@ -7,22 +7,8 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/admin"
 )
-
-// planFor returns the changes that this director would make to the current kernel table if next were in force. next has the members of pools.
-func (s *Server) planFor(ctx context.Context, next *spec.Spec, ownership spec.Ownership) (plan.Plan, error) {
-	listed, err := s.View.Table(ctx)
-	if err != nil {
-		return plan.Plan{}, err
-	}
-	st, err := s.director.Controller.Status(ctx)
-	if err != nil {
-		return plan.Plan{}, err
-	}
-	return st.Plan(next, plan.StateOf(listed), ownership), nil
-}
 
 // plan returns the changes that a specification would make to the table of this director.
 func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
@@ -38,7 +24,7 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 		}
 		next = s.director.Specification.WithSources(&f.Spec)
 	}
-	p, err := s.planFor(ctx, new(s.director.Members.With(next)), spec.Ownership(in.Ownership))
+	p, err := s.director.Planner.Plan(ctx, next, spec.Ownership(in.Ownership))
 	if err != nil {
 		return nil, err
 	}
@@ -48,24 +34,13 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 	return out, err
 }
 
-// DryRun implements [director.DryRun].
-func (s *Server) DryRun(ctx context.Context, next *spec.Spec) (json.RawMessage, error) {
-	old, _ := s.View.Specifications()
-	p, err := s.planFor(ctx, new(s.director.Members.With(next)), s.director.Specification.Own().Director.Ownership)
-	if err != nil {
-		return nil, err
-	}
-	p.Strangers, p.Beside = nil, spec.Compare(old, next)
-	return json.Marshal(p.Text())
-}
-
 // diff returns the differences between this director's kernel and the specification.
 func (s *Server) diff(ctx context.Context) (*api.Diff, error) {
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
 		return nil, err
 	}
-	_, full := s.View.Specifications()
-	p, err := s.planFor(ctx, full, s.director.Specification.Own().Director.Ownership)
+	f, _ := s.director.Specification.InForce()
+	p, err := s.director.Planner.Plan(ctx, &f.Spec, s.director.Specification.Own().Director.Ownership)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 	"github.com/drover-lb/drover/ipvs"
@@ -42,16 +41,12 @@ services:
 			t.Fatal(err)
 		}
 		k := kerneltest.New("lo", "eth0")
-		c, err := controller.New(controller.Options{Kernel: k}, f, "director.yaml")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer runtest.Start(t, c.Run)()
+		d := standalone(t, text, k, listing{from: k})
+		defer runtest.Start(t, d.director.Controller.Run)()
 		time.Sleep(10 * time.Second) // the drain ends
-		d := standalone(t, text, c, listing{from: k})
 		expect := func(s *spec.Spec, want string) {
 			t.Helper()
-			out, err := d.DryRun(t.Context(), s)
+			out, err := d.director.Planner.DryRun(t.Context(), s)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -18,7 +18,6 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
@@ -74,12 +73,8 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 	for i := range f.Spec.Services {
 		k.services = append(k.services, ipvs.ServiceEntry{Service: f.Spec.Services[i].Service})
 	}
-	c, err := controller.New(controller.Options{Kernel: kerneltest.New("lo", "eth0")}, f, "director.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	runtest.Start(t, c.Run)
-	d := standalone(t, apiFile, c, k)
+	d := standalone(t, apiFile, kerneltest.New("lo", "eth0"), k)
+	runtest.Start(t, d.director.Controller.Run)
 	h := d.Handler(prometheus.NewRegistry())
 	ask := func(method, target, content string, out any) (status int, text string) {
 		status, got := request(h, method, target, content)

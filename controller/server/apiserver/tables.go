@@ -113,7 +113,7 @@ func (s *Server) resetLocal(ctx context.Context, key string) error {
 	if key == "" {
 		return errors.Join(s.Apply(ctx, []ipvs.Command{ipvs.ZeroAll()})...)
 	}
-	table, err := s.View.Table(ctx)
+	table, err := s.director.Planner.Table(ctx)
 	if err != nil {
 		return err
 	}

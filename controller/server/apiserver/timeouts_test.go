@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 )
 
 // Specified timeouts are applied if the kernel has others, and cannot be changed through the API.
 func TestSpecifiedTimeouts(t *testing.T) {
 	k := &tableKernel{}
-	d := standalone(t, "vips: []\nservices: []\ntimeouts: {tcp: 1h}\n", nil, k)
+	d := standalone(t, "vips: []\nservices: []\ntimeouts: {tcp: 1h}\n", kerneltest.New("lo", "eth0"), k)
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	d.Timeouts.Run(stopped) // one round

@@ -106,7 +106,7 @@ type lister func() ([]ipvs.ServiceEntry, error)
 
 // listOnce returns a lister that reads the table at its first call. For a large table, that is most of the cost of a view.
 func (s *Reader) listOnce(ctx context.Context) lister {
-	return sync.OnceValues(func() ([]ipvs.ServiceEntry, error) { return s.Table(ctx) })
+	return sync.OnceValues(func() ([]ipvs.ServiceEntry, error) { return s.director.Planner.Table(ctx) })
 }
 
 // newView returns the inputs of the list of services, and that list without its services.
@@ -187,7 +187,7 @@ func setOwner(s *api.Service, source string) {
 
 // Counters returns the counters of this director's table as JSON, for another director.
 func (s *Reader) Counters(ctx context.Context) ([]byte, error) {
-	table, err := s.Table(ctx)
+	table, err := s.director.Planner.Table(ctx)
 	if err != nil {
 		return nil, err
 	}

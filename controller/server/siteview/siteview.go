@@ -5,7 +5,6 @@ package siteview
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/api/healthcheck"
@@ -17,11 +16,9 @@ import (
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
-	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
-	"github.com/drover-lb/drover/ipvs"
 )
 
 // statusTimeout limits the wait for the reconcile loop.
@@ -30,8 +27,6 @@ const statusTimeout = 10 * time.Second
 // Options are the inputs of a [Reader].
 type Options struct {
 	Director      *director.Director
-	Table         func(context.Context) ([]ipvs.ServiceEntry, error) // of the kernel
-	CheckMark     uint32                                             // the first firewall mark of the services that health checks use
 	Health        *health.Engine
 	Notifications *events.Notifications // nil for none
 	Pager         *incident.Pager       // nil for none, unless a [Watcher] runs
@@ -68,13 +63,6 @@ func New(o Options) *Reader {
 func (s *Reader) SetSpec(full *spec.Spec) {
 	s.stateTimes.updateAt(full, time.Now())
 	s.planned.setSpec(full)
-}
-
-// Table returns the kernel's table without the services of health checks, and with the weights that this director uses when it is active.
-func (s *Reader) Table(ctx context.Context) ([]ipvs.ServiceEntry, error) {
-	list, err := s.o.Table(ctx)
-	list = slices.DeleteFunc(list, func(e ipvs.ServiceEntry) bool { return plan.Private(e.Key, s.o.CheckMark) })
-	return s.director.Controller.AsBalancing(list), err
 }
 
 // Specifications returns the specification in force, as written and with the members of pools.

@@ -36,11 +36,11 @@ func standalone(t *testing.T, text string, table ...ipvs.ServiceEntry) *Reader {
 	checks, ev := health.New(health.Options{Log: log}), events.NewLog(log)
 	d, err := director.New(director.Options{File: file, Path: path, DataDir: dir, Health: checks, Announce: func(...netip.Addr) {},
 		Event: ev.Director, Log: log, Registry: prometheus.NewRegistry(), Offline: true,
+		Table:      func(context.Context) ([]ipvs.ServiceEntry, error) { return slices.Clone(table), nil },
 		Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return New(Options{Director: d, Health: checks, Files: hostfiles.New(d, checks.ProbeLoad, ev, log),
-		Tickets: keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Active: func() (uint64, bool) { return 1, true }}),
-		Table:   func(context.Context) ([]ipvs.ServiceEntry, error) { return slices.Clone(table), nil }})
+		Tickets: keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Active: func() (uint64, bool) { return 1, true }})})
 }
