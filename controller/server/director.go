@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"path/filepath"
@@ -29,7 +28,6 @@ import (
 	"github.com/drover-lb/drover/controller/server/siteview"
 	"github.com/drover-lb/drover/controller/server/timeouts"
 	"github.com/drover-lb/drover/controller/shortcut"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -173,9 +171,6 @@ func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
 	o.Path, o.DataDir, o.Health, o.Announce = d.Config, d.DataDir, d.health, d.announcer.AnnounceNow
 	o.Waiting, o.Event, o.Log, o.Registry = d.Notifier.Waiting, d.events.Director, d.Log, d.registry
 	// The director calls these functions only once it runs.
-	o.EditDrain = func(ctx context.Context, order json.RawMessage, ch *admin.Change) (func(*admin.Changed), error) {
-		return d.server.EditDrain(ctx, order, ch)
-	}
 	o.Replaced = func(s *spec.Spec) {
 		d.server.View.SetSpec(s)
 		allowSourceGarbage(s)

@@ -3,7 +3,6 @@ package apiserver
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -30,7 +29,6 @@ import (
 	"github.com/drover-lb/drover/controller/server/rollout"
 	"github.com/drover-lb/drover/controller/server/siteview"
 	"github.com/drover-lb/drover/controller/server/timeouts"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
@@ -86,9 +84,6 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	}
 	var s *Server
 	o.Replaced = func(full *spec.Spec) { s.View.SetSpec(full) }
-	o.EditDrain = func(ctx context.Context, order json.RawMessage, ch *admin.Change) (func(*admin.Changed), error) {
-		return s.EditDrain(ctx, order, ch)
-	}
 	d, err := director.New(o)
 	if err == nil {
 		err = d.Node.Listen()

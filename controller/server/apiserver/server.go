@@ -44,6 +44,8 @@ type Options struct {
 // Server implements the API of a director. The web page calls its exported methods directly.
 type Server struct {
 	Options
+	documents
+	drainer   drainer
 	director  *director.Director
 	events    *events.Log
 	submitted chan struct{} // has a token for each drain on its way to the active director
@@ -52,7 +54,9 @@ type Server struct {
 
 // New returns the API of a director, and registers the requests of other directors. Call it before d runs.
 func New(d *director.Director, ev *events.Log, o Options) *Server {
-	s := &Server{Options: o, director: d, events: ev, submitted: make(chan struct{}, maxSubmitted)}
+	texts := documents{spec: d.Specification, path: o.Config}
+	s := &Server{Options: o, documents: texts, drainer: d.Specification.NewDrainer(drainEditor{texts, o.View}.edit), director: d, events: ev,
+		submitted: make(chan struct{}, maxSubmitted)}
 	isDirector := func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) }
 	examiner.Serve(d.Node, isDirector)
 	gossip.Call[siteview.TableRequest, []byte](gossip.KindTable).Serve(d.Node, onlyFor(isDirector, s.serveTable))

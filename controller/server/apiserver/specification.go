@@ -19,9 +19,15 @@ func NotReplicatedError(path string) error {
 		"reloaded when it changes (directors of a cluster replicate VIPs and services only if their files have neither)", path)
 }
 
+// documents reads the specification and its history as text.
+type documents struct {
+	spec *director.Specification
+	path string // of the director's file
+}
+
 // Document returns the specification in force.
-func (s *Server) Document() *api.Document {
-	current := s.director.Specification
+func (d documents) Document() *api.Document {
+	current := d.spec
 	if current.Replicated() {
 		out := &api.Document{Replicated: true}
 		if head, ok := current.Log().Head(); ok {
@@ -30,14 +36,14 @@ func (s *Server) Document() *api.Document {
 		return out
 	}
 	written := &current.Written().Spec
-	return &api.Document{Content: string(written.Format()), Path: s.Config, Replicated: current.Editable(),
+	return &api.Document{Content: string(written.Format()), Path: d.path, Replicated: current.Editable(),
 		Version: current.Named(current.Source().Version)}
 }
 
 // knownDocument returns the specification in force, once this director knows it.
-func (s *Server) knownDocument(ctx context.Context) (*api.Document, error) {
-	err := s.director.Specification.AwaitKnown(ctx)
-	return s.Document(), err
+func (d documents) knownDocument(ctx context.Context) (*api.Document, error) {
+	err := d.spec.AwaitKnown(ctx)
+	return d.Document(), err
 }
 
 // Change changes the replicated specification. If version is set, it restores that version from the history.
@@ -53,14 +59,14 @@ func (s *Server) Change(ctx context.Context, ch admin.Change, version string) (*
 }
 
 // History lists the versions of the specification, the newest first, without their content.
-func (s *Server) History(ctx context.Context) ([]api.Entry, error) {
-	if !s.director.Specification.Editable() {
-		return nil, NotReplicatedError(s.Config)
+func (d documents) History(ctx context.Context) ([]api.Entry, error) {
+	if !d.spec.Editable() {
+		return nil, NotReplicatedError(d.path)
 	}
-	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+	if err := d.spec.AwaitKnown(ctx); err != nil {
 		return nil, err
 	}
-	return entriesOf(s.director.Specification.Log()), nil
+	return entriesOf(d.spec.Log()), nil
 }
 
 func entriesOf(l replica.Log) []api.Entry {
@@ -72,14 +78,14 @@ func entriesOf(l replica.Log) []api.Entry {
 }
 
 // Version returns a version of the specification with its content.
-func (s *Server) Version(ctx context.Context, version string) (*api.Entry, error) {
-	if !s.director.Specification.Editable() {
-		return nil, NotReplicatedError(s.Config)
+func (d documents) Version(ctx context.Context, version string) (*api.Entry, error) {
+	if !d.spec.Editable() {
+		return nil, NotReplicatedError(d.path)
 	}
-	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+	if err := d.spec.AwaitKnown(ctx); err != nil {
 		return nil, err
 	}
-	return versionIn(s.director.Specification.Log(), version)
+	return versionIn(d.spec.Log(), version)
 }
 
 func versionIn(l replica.Log, version string) (*api.Entry, error) {

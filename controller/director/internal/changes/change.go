@@ -33,8 +33,9 @@ type request struct {
 	Rollback string          `json:"rollback,omitempty"` // restore this version; Change then has no content
 	From     string          `json:"from"`               // the director that received the request
 	Source   string          `json:"source,omitempty"`   // "": the specification
-	Drain    json.RawMessage `json:"drain,omitempty"`    // the order for [Options.EditDrain]; Change then has no content
+	Drain    json.RawMessage `json:"drain,omitempty"`    // the order for a [DrainEditor]; Change then has no content
 
+	edit     DrainEditor     // of this director; set by a [Drainer]
 	rerouted reroute.Changes // set by the review
 }
 

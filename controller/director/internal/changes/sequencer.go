@@ -15,7 +15,6 @@ import (
 	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
@@ -40,8 +39,6 @@ type Options struct {
 	DryRun func(context.Context, *spec.Spec) (json.RawMessage, error)
 	// InUse returns the claimed addresses that other hosts use. If it is nil, only the addresses of nodes and routers are checked.
 	InUse func(context.Context, []arp.Claim) map[netip.Addr]string
-	// EditDrain derives the content of a change from order. If it is nil, this director cannot order drains.
-	EditDrain func(ctx context.Context, order json.RawMessage, c *admin.Change) (describe func(*admin.Changed), err error)
 }
 
 // Sequencer makes one change at a time while this director is active, and otherwise forwards changes to the active one.
@@ -54,7 +51,6 @@ type Sequencer struct {
 // New returns the sequencer of a store, and registers it for forwarded changes. The node must not run yet.
 func New(st *store.Store, o Options) *Sequencer {
 	s := &Sequencer{o: o, store: st, turn: make(chan struct{}, 1)}
-	forwardCall(gossip.KindDrain).Serve(o.Node, s.serveForwarded)
 	if st.Editable() {
 		forwardCall(gossip.KindChange).Serve(o.Node, s.serveForwarded)
 		forwardCall(gossip.KindSourceChange).Serve(o.Node, s.serveForwarded)
