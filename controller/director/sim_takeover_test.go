@@ -76,42 +76,6 @@ func TestOneSidedChangeSurvives(t *testing.T) {
 	}
 }
 
-// A director of an earlier release restates its version in mode priority, too. That discards no change unless it has made one itself.
-func TestRestatementOfAnEarlierRelease(t *testing.T) {
-	for _, test := range []struct {
-		name, writer, earlier string
-		changes               bool
-		want                  string
-	}{
-		{"it yields", "d1", "d2", false, "# apart\n"},
-		{"it stays active", "d2", "d1", false, "# apart\n"},
-		{"it has made a change", "d1", "d2", true, "# earlier\n"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			simulate(t, func(w *world) {
-				w.allowSplitBrain()
-				w.found([]string{"d1", "d2"}, "mode: priority,", "default")
-				w.must(w.promote("d1", ""))
-				w.partition("d1", "d2")
-				time.Sleep(10 * time.Second)
-				w.must(w.comment(test.writer, "apart"))
-				if test.changes {
-					w.must(w.comment(test.earlier, "earlier"))
-				}
-				s := w.director(test.earlier).Specification
-				_, restated, _, err := s.Log().Restate(max(s.store.Epoch(), w.director(test.writer).store.Epoch()) + 1)
-				w.must(err)
-				w.must(s.store.Replica().Receive(restated, restated.Version))
-				w.heal()
-				time.Sleep(30 * time.Second)
-				for _, name := range []string{"d1", "d2"} {
-					w.expect(w.content(name), test.want)
-				}
-			})
-		})
-	}
-}
-
 // After both sides of a partition have made changes, one side's remain on both directors, and more can follow.
 func TestTwoSidedChangesConverge(t *testing.T) {
 	simulate(t, func(w *world) {

@@ -17,14 +17,14 @@ const (
 	retryDelay = 20 * time.Millisecond
 )
 
-// IsConflict reports whether a change has failed because the specification was changed in the meantime.
-func IsConflict(err error) bool {
+// isConflict reports whether a change has failed because the specification was changed in the meantime.
+func isConflict(err error) bool {
 	e, ok := errors.AsType[*admin.Error](err)
 	return ok && e.Conflict()
 }
 
-// RepeatConflicts calls change until it reports no conflict, or ctx ends. It returns false if the conflicts outlast conflictTimeout.
-func RepeatConflicts(ctx context.Context, change func() (conflict bool)) bool {
+// repeatConflicts calls change until it reports no conflict, or ctx ends. It returns false if the conflicts outlast conflictTimeout.
+func repeatConflicts(ctx context.Context, change func() (conflict bool)) bool {
 	for end := time.Now().Add(conflictTimeout); change() && wakeup.Sleep(ctx, retryDelay+rand.N(4*retryDelay)); {
 		if time.Now().After(end) {
 			return false

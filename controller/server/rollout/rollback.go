@@ -13,9 +13,9 @@ import (
 // Rollback restores a version, or undoes the latest change. It does not wait for nodes. The rollback to a version is planned again if
 // drains have changed the specification in the meantime.
 func (r *Rollout) Rollback(ctx context.Context, q admin.Revert) (out *admin.Changed, err error) {
-	RepeatConflicts(ctx, func() bool {
+	repeatConflicts(ctx, func() bool {
 		out, err = r.rollBack(ctx, &q)
-		return IsConflict(err) && q.Version != "" && q.IfVersion == ""
+		return isConflict(err) && q.Version != "" && q.IfVersion == ""
 	})
 	return out, err
 }

@@ -32,15 +32,7 @@ func (f *Follower) Run(ctx context.Context) {
 	others.Go(func() { f.followAcknowledged(ctx) })
 	others.Go(func() { f.watchDisk(ctx) })
 	others.Go(func() { f.keepAcknowledged(ctx) })
-	var acked replica.Log // the last log whose newest change was acknowledged
 	for {
-		switch before, now := acked, f.store.rep.Log(); {
-		case leaseless(f.o.Settings) && displaced(before, now):
-			acked = replica.Log{}
-			others.Go(func() { f.restoreDisplaced(ctx, before, now) })
-		case now.Acked() == now.Version():
-			acked = now
-		}
 		f.ReportVersions(ctx)
 		select {
 		case <-ctx.Done():
