@@ -245,8 +245,14 @@ func scaleDirector(name string) error {
 	reg := prometheus.NewRegistry()
 	ev := events.NewLog(log)
 	engine := health.New(health.Options{Prober: &probe.Prober{}, Log: log, Event: ev.Health})
-	d, err := director.New(director.Options{File: file, Path: path, DataDir: filepath.Join(dir, name), Health: engine, Announce: ann.AnnounceNow, Event: ev.Director, Log: log, Registry: reg,
-		Controller: controller.Options{Kernel: scaleKernel{kerneltest.New("lo")}, Log: log, Registry: reg}})
+	k := scaleKernel{kerneltest.New("lo")}
+	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: filepath.Join(dir, name), Kernel: k,
+		Event: ev.Director, Log: log, Registry: reg})
+	if err != nil {
+		return err
+	}
+	d, err := director.New(c, director.Options{Health: engine, Announce: ann.AnnounceNow, Table: k.Services,
+		Controller: controller.Options{Kernel: k, Log: log, Registry: reg}})
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (d *Director) PromoteAlone(ctx context.Context, group string, duration time
 func (d *Director) awaitVIPs(ctx context.Context, group string) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Roles.handoverLimit())
 	defer cancel()
-	if _, ok := d.AwaitRole(ctx, group, func(s RoleState) bool { return s.Active }); !ok {
+	if _, ok := d.RoleWatch.Await(ctx, group, func(s RoleState) bool { return s.Active }); !ok {
 		return stillPossible(fmt.Errorf("%s does not serve group %s after %s", d.Settings.Name, group, handoverTimeout))
 	}
 	return nil

@@ -13,33 +13,33 @@ import (
 	"github.com/drover-lb/drover/controller/director/internal/crosscheck"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/problem"
-	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const crossCheckCall = gossip.Call[crosscheck.Query, crosscheck.Response](gossip.KindCrossCheck)
 
-func (d *Director) buildCrossCheck(checks *health.Engine) {
-	d.compared = make(chan struct{}, 1)
-	d.crossCheck = crosscheck.New(crosscheck.Options{Checks: checks, Spec: d.spec, Others: d.peers.Live,
-		Changed: func() { wakeup.Signal(d.compared); d.anycast.Recheck() },
+// newCrossCheck returns the part that compares failed checks with the other directors, and serves their queries. It calls changed when it
+// has other findings.
+func newCrossCheck(c *Cluster, checks *health.Engine, changed func()) *crosscheck.Checker {
+	checker := crosscheck.New(crosscheck.Options{Checks: checks, Spec: c.spec, Others: c.peers.Live, Changed: changed,
 		Ask: func(ctx context.Context, to string, q crosscheck.Query) (crosscheck.Response, error) {
-			return crossCheckCall.Ask(ctx, d.Node, to, q)
+			return crossCheckCall.Ask(ctx, c.Node, to, q)
 		}})
-	crossCheckCall.Serve(d.Node, func(ctx context.Context, from string, q crosscheck.Query) (crosscheck.Response, error) {
-		if err := d.peers.Admit(from); err != nil {
+	crossCheckCall.Serve(c.Node, func(ctx context.Context, from string, q crosscheck.Query) (crosscheck.Response, error) {
+		if err := c.peers.Admit(from); err != nil {
 			return crosscheck.Response{}, err
 		}
-		return d.crossCheck.Serve(ctx, q)
+		return checker.Serve(ctx, q)
 	})
+	return checker
 }
 
 // blindness returns the value of [gossip.Trackers].Blind, and the groups for which this director may yet turn out to be blind.
-func (d *Director) blindness() (blind map[string][]string, undecided map[string]bool) {
-	findings := d.crossCheck.Findings()
+func (s *Standings) blindness() (blind map[string][]string, undecided map[string]bool) {
+	findings := s.crossCheck.Findings()
 	if len(findings) == 0 {
 		return nil, nil
 	}
-	groups := movableGroups(&d.store.Written().Spec, d.Roles.leading())
+	groups := movableGroups(&s.store.Written().Spec, s.roles.leading())
 	blind, undecided = make(map[string][]string), make(map[string]bool)
 	for _, f := range findings {
 		switch group := groups[f.Service.VIP()]; {
@@ -94,4 +94,4 @@ func blindProblems(director string, findings []crosscheck.Finding) (out []proble
 }
 
 // impaired reports whether a tracker of a group fails on this director, it is blind, or it lacks a kernel module.
-func (d *Director) impaired(group string) bool { return d.ownTrackers().Penalty(group) > 0 }
+func (s *Standings) impaired(group string) bool { return s.ownTrackers().Penalty(group) > 0 }

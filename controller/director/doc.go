@@ -1,7 +1,9 @@
 // Package director implements a director of a cluster. It connects gossip, the election and the replicated specification with the reconcile
 // loop of package controller.
 //
-// A [Director] has four parts. Each has its own state and answers one question:
+// A director is built in two steps. [OpenCluster] reads what it has stored, and builds the gossip node, the election and the store of the
+// specification. [New] adds the controller and all that needs the health checks. Each part only uses parts that were built before it, and
+// none refers to the [Director], which runs them. These four have state of their own, and each answers one question:
 //
 //   - [Specification]: which VIPs and services are configured? The directors replicate it; the active one orders changes.
 //   - [Members]: which real servers have joined the pools? Their agents announce them.
@@ -13,6 +15,7 @@
 // all nodes. It also evaluates the announcements of the others: a director that reaches no real server, or cannot use its IPVS table,
 // leaves the VIPs to one that can.
 //
-// [New] builds each part from its inputs, and no part refers to the Director. The larger ones are internal packages: peers (the other
-// directors), store (the specification on this director), changes (review and ordering), custody (which VIPs it may hold) and anycast.
+// Other packages read [Membership], [Standings], [Planner], [RoleWatch] and [Spokesman], and act through [Maintenance] and [Voters]. The
+// larger parts are internal packages: peers (the other directors), store (the specification on this director), changes (review and
+// ordering), vipguard (which VIPs it may hold) and anycast.
 package director

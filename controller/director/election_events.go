@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
@@ -19,7 +20,7 @@ type electionEvents struct {
 	interrupted func() // called when another director may have been active, too
 	changed     func() // called when there are changes to announce
 
-	outdated func(group string) bool // whether voters would reject this director because of its specification
+	election *lease.Keeper
 
 	restated, contested func(election.Event) // called with the events of these kinds
 
@@ -98,15 +99,10 @@ func (x *electionEvents) versionRefused(e election.Event) {
 	const format = "%s rejects this director: its specification is older than the acknowledged version %v"
 	x.events.add(slog.LevelInfo, "election", format, e.Peer, e.Version)
 	time.AfterFunc(catchUpTime, func() {
-		if x.outdated(e.Group) {
+		if st, err := x.election.Status(context.Background(), e.Group); err == nil && st.Outdated {
 			x.events.add(slog.LevelWarn, "election", format, e.Peer, e.Version)
 		}
 	})
-}
-
-func (d *Director) isOutdated(group string) bool {
-	st, err := d.Election.Status(context.Background(), group)
-	return err == nil && st.Outdated
 }
 
 // leaseChanged reports that the leases have become much longer, or are back at the configured duration.

@@ -1,8 +1,8 @@
 package director
 
 import (
+	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,7 +16,6 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip/gossiptest"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
-	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
@@ -100,29 +99,34 @@ func TestForcedDirectorOrdersChanges(t *testing.T) {
 	}
 }
 
+// roleRecorder passes the roles of an election to a table.
+type roleRecorder struct{ table *roleTable }
+
+func (r roleRecorder) Role(c election.RoleChange)   { r.table.groups[c.Group].set(c) }
+func (roleRecorder) Extended(string, time.Duration) {}
+func (roleRecorder) Event(election.Event)           {}
+func (roleRecorder) Late(time.Duration)             {}
+
 // soleVoter returns director d1 of two with a replicated specification, and runs an election in which it is the only voter.
 func soleVoter(t *testing.T) *Director {
 	t.Helper()
 	o := &clusterconf.Options{Name: "d1", Groups: []string{"default"},
 		Voters: []clusterconf.Voter{{Name: "d1", Director: true}, {Name: "d2", Director: true}}}
-	d := &Director{Settings: o, log: slog.New(slog.DiscardHandler), events: func(Event) {}}
-	gossiptest.JoinWith(t, new(clustertest.Network), "d1", cluster.Director, func(n *cluster.Node) {
-		d.Node, d.peers = n, peers.New(n, o)
-		useFile(t, d, &spec.File{Cluster: o, Replicated: true, Unknown: true})
-	})
 	start := time.Now()
 	k, err := lease.New(lease.Options{
 		Config: election.Config{Self: "d1", Candidate: true, Voters: []string{"d1"}, Groups: o.Groups, Lease: clusterconf.DefaultLease,
 			Incarnation: 1, Epoch: 8},
 		Now:  func() time.Duration { return time.Hour + time.Since(start) },
-		Send: func(string, []byte) {}, Role: func(r election.RoleChange) { d.Roles.groups[r.Group].set(r) },
+		Send: func(string, []byte) {},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Election = k
-	d.buildRoles()
-	d.buildFollower()
-	runtest.Start(t, k.Run)
-	return d
+	var c *Cluster
+	gossiptest.JoinWith(t, new(clustertest.Network), "d1", cluster.Director, func(n *cluster.Node) {
+		c = clusterOf(o, n, k)
+		useFile(t, c, &spec.File{Cluster: o, Replicated: true, Unknown: true})
+	})
+	runtest.Start(t, func(ctx context.Context) error { return k.RunWith(ctx, roleRecorder{c.roles}) })
+	return withRoles(c)
 }

@@ -30,7 +30,7 @@ type sharing struct {
 	peers   *peers.Peers
 	health  *health.Engine
 	spec    func() *spec.Spec // in force, with the members of pools
-	roles   *Roles
+	roles   *roleTable
 	changed chan struct{} // capacity 1: there may be new check results, or another role
 	expired atomic.Bool   // the last shared results are too old to use
 }
@@ -112,7 +112,7 @@ func (s *sharing) follow(last sharedBy) sharedBy {
 		now.view[k] = results
 	}
 	s.health.SetShared(now.view)
-	if len(s.roles.o.Groups) > 1 {
+	if len(s.roles.settings.Groups) > 1 {
 		s.health.SetDelegated(now.view)
 	}
 	return now

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/controller/director/internal/peers"
+	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
@@ -24,18 +26,18 @@ const minSuccessorWait = time.Second
 // maintenanceFile, in the data directory, exists while maintenance lasts through restarts.
 const maintenanceFile = "maintenance"
 
-// maintenance stores whether a director is in maintenance after its next start.
-type maintenance struct {
+// storedMaintenance is whether a director is in maintenance after its next start.
+type storedMaintenance struct {
 	path     string // "" if that cannot be stored
 	persists atomic.Bool
 }
 
 // readMaintenance returns the stored state, and reports a maintenance that continues.
-func readMaintenance(o *clusterconf.Options, dataDir string, events events) *maintenance {
+func readMaintenance(o *clusterconf.Options, dataDir string, events events) *storedMaintenance {
 	if dataDir == "" || o.Standalone {
-		return new(maintenance)
+		return new(storedMaintenance)
 	}
-	m := &maintenance{path: filepath.Join(dataDir, maintenanceFile)}
+	m := &storedMaintenance{path: filepath.Join(dataDir, maintenanceFile)}
 	if _, err := os.Stat(m.path); err == nil {
 		m.persists.Store(true)
 		events.add(slog.LevelInfo, notifyconf.Maintenance, "maintenance is still on, until drover maintenance off")
@@ -43,13 +45,7 @@ func readMaintenance(o *clusterconf.Options, dataDir string, events events) *mai
 	return m
 }
 
-// MaintenancePersists reports whether this director is in maintenance after its next start.
-func (d *Director) MaintenancePersists() bool { return d.maintenance.persists.Load() }
-
-// PersistMaintenance stores whether this director is in maintenance after its next start.
-func (d *Director) PersistMaintenance(on bool) (err error) { return d.maintenance.persist(on) }
-
-func (m *maintenance) persist(on bool) (err error) {
+func (m *storedMaintenance) persist(on bool) (err error) {
 	switch {
 	case on == m.persists.Load():
 		return nil
@@ -70,35 +66,50 @@ func (m *maintenance) persist(on bool) (err error) {
 	return err
 }
 
-// SetMaintenance starts or ends maintenance. At the start, this director hands over its groups and no longer takes part in the election,
-// even if no other director can serve them.
-func (d *Director) SetMaintenance(on bool) {
-	if on {
-		d.Roles.Offer(context.Background())
-	}
-	d.Eligibility.setMaintenance(on)
+// Maintenance starts and ends the maintenance of this director.
+type Maintenance struct {
+	stored      *storedMaintenance
+	peers       *peers.Peers
+	store       *store.Store
+	eligibility *Eligibility
+	roles       *Roles
 }
 
-// EnterMaintenance starts maintenance unless no other director could serve a group; in that case it returns an error and changes nothing.
-func (d *Director) EnterMaintenance(ctx context.Context) error {
-	if d.Eligibility.Maintenance() {
+// Persists reports whether this director is in maintenance after its next start.
+func (m *Maintenance) Persists() bool { return m.stored.persists.Load() }
+
+// Persist stores whether this director is in maintenance after its next start.
+func (m *Maintenance) Persist(on bool) error { return m.stored.persist(on) }
+
+// Set starts or ends maintenance. At the start, this director hands over its groups and no longer takes part in the election,
+// even if no other director can serve them.
+func (m *Maintenance) Set(on bool) {
+	if on {
+		m.roles.Offer(context.Background())
+	}
+	m.eligibility.setMaintenance(on)
+}
+
+// Enter starts maintenance unless no other director could serve a group; in that case it returns an error and changes nothing.
+func (m *Maintenance) Enter(ctx context.Context) error {
+	if m.eligibility.Maintenance() {
 		return nil
 	}
-	served, needed, err := d.Roles.served(ctx, d.vipGroups())
+	served, needed, err := m.roles.served(ctx, m.vipGroups())
 	if err != nil {
 		return err
 	}
 	for _, g := range needed {
-		if reason := d.peers.NoSuccessor(g); reason != "" {
+		if reason := m.peers.NoSuccessor(g); reason != "" {
 			return lastDirector(reason)
 		}
 	}
-	d.SetMaintenance(true)
+	m.Set(true)
 	// Another director may have entered maintenance at the same moment.
 	for _, g := range served {
-		if err := d.Roles.awaitOther(ctx, g); err != nil {
-			d.SetMaintenance(false)
-			d.Roles.reclaim(context.WithoutCancel(ctx), needed)
+		if err := m.roles.awaitOther(ctx, g); err != nil {
+			m.Set(false)
+			m.roles.reclaim(context.WithoutCancel(ctx), needed)
 			return lastDirector(err.Error())
 		}
 	}
@@ -119,8 +130,8 @@ func lastDirector(why string) error {
 }
 
 // vipGroups lists the groups that have VIPs.
-func (d *Director) vipGroups() map[string]bool {
-	f, _ := d.store.InForce()
+func (m *Maintenance) vipGroups() map[string]bool {
+	f, _ := m.store.InForce()
 	out := make(map[string]bool)
 	for i := range f.Spec.VIPs {
 		if v := &f.Spec.VIPs[i]; !v.IsAnycast() {

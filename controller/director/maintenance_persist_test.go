@@ -1,7 +1,6 @@
 package director
 
 import (
-	"log/slog"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
@@ -10,19 +9,17 @@ import (
 func TestPersistentMaintenance(t *testing.T) {
 	dir := t.TempDir()
 	start := func() *Director {
-		d := &Director{Settings: new(clusterconf.Options), log: slog.New(slog.DiscardHandler), events: func(Event) {}}
-		d.maintenance = readMaintenance(d.Settings, dir, d.events)
+		stored := readMaintenance(new(clusterconf.Options), dir, func(Event) {})
 		o := eligibilityWith(new(eventRecorder)).o
-		o.Maintenance = d.MaintenancePersists()
-		d.Eligibility = newEligibility(o)
-		return d
+		o.Maintenance = stored.persists.Load()
+		return &Director{Maintenance: &Maintenance{stored: stored}, Eligibility: newEligibility(o)}
 	}
 	for _, on := range []bool{true, false} {
-		if err := start().PersistMaintenance(on); err != nil {
+		if err := start().Maintenance.Persist(on); err != nil {
 			t.Fatal(err)
 		}
-		if d := start(); d.MaintenancePersists() != on || (d.Eligibility.why("primary") == "maintenance") != on {
-			t.Errorf("after storing %t: persists=%t, %q", on, d.MaintenancePersists(), d.Eligibility.why("primary"))
+		if d := start(); d.Maintenance.Persists() != on || (d.Eligibility.why("primary") == "maintenance") != on {
+			t.Errorf("after storing %t: persists=%t, %q", on, d.Maintenance.Persists(), d.Eligibility.why("primary"))
 		}
 	}
 }

@@ -16,11 +16,12 @@ func TestLastDirectorRejectsMaintenance(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		useFile(t, d, f)
+		useFile(t, d.Cluster, f)
+		d.buildOperations() // with the new store
 		d.Eligibility.update()
 		enter := func(want string) {
 			t.Helper()
-			err := d.EnterMaintenance(t.Context())
+			err := d.Maintenance.Enter(t.Context())
 			if err == nil || !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), "drover maintenance --force on") {
 				t.Errorf("%v, want %s", err, want)
 			}
@@ -34,8 +35,8 @@ func TestLastDirectorRejectsMaintenance(t *testing.T) {
 		enter("no other director has taken group default within")
 		leave()
 		enter("no other director can take group default")
-		d.SetMaintenance(true)
-		if err := d.EnterMaintenance(t.Context()); err != nil || why(t, d) != "maintenance" {
+		d.Maintenance.Set(true)
+		if err := d.Maintenance.Enter(t.Context()); err != nil || why(t, d) != "maintenance" {
 			t.Errorf("forced: %v, %q", err, why(t, d))
 		}
 	})
@@ -46,14 +47,14 @@ func TestReadmitWithoutPeer(t *testing.T) {
 	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), leave func()) {
 		announce(gossip.Director{})
 		d.Eligibility.exclude(t.Context(), "default", "no room")
-		if d.Eligibility.readmit(); why(t, d) != "no room" {
+		if d.Eligibility.readmit(d.Standings.successor); why(t, d) != "no room" {
 			t.Errorf("while the other director is alive: %q", why(t, d))
 		}
 		leave()
 		begin := time.Now()
 		for why(t, d) != "" && time.Since(begin) < excludeDuration {
 			time.Sleep(100 * time.Millisecond)
-			d.Eligibility.readmit()
+			d.Eligibility.readmit(d.Standings.successor)
 		}
 		if took := time.Since(begin); took > excludeDuration/2 {
 			t.Errorf("eligible again after %s", took)

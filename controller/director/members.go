@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/director/internal/poolmembers"
@@ -22,14 +22,23 @@ type Members struct {
 	node     *cluster.Node
 	events   events
 	memory   *poolmembers.Memory // nil on a standalone director
-	reaper   *poolmembers.Reaper
-	repaired repairs // used only by the goroutine that calls update
+	repaired repairs             // used only by the goroutine that calls update
 
 	mu       sync.Mutex // guards what follows
 	ready    []spec.Member
 	closed   map[string][]string // [gossip.Agent].Closed, by node
 	draining []string            // members that have requested a drain
 	drained  []string            // draining members whose weight is 0 in the kernel
+}
+
+// openMembers returns the members that the node knows, and those that a director of a cluster remembers in its data directory.
+func openMembers(o *ClusterOptions, node *cluster.Node) *Members {
+	m := &Members{node: node, events: o.Event}
+	if o.File.Cluster != nil && o.DataDir != "" {
+		m.memory = poolmembers.Open(filepath.Join(o.DataDir, "members.json"), node, o.Log)
+	}
+	m.update()
+	return m
 }
 
 // With returns s including the members of its pools.
@@ -150,11 +159,6 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 
 // Remembered returns the last announcements of the members that this director only knows from before its restart, by name.
 func (m *Members) Remembered() map[string]gossip.Agent { return m.memory.Remembered() }
-
-// Forget makes all nodes forget a member that has left, or whose agent and checks fail. name is "" if there is no such member.
-func (m *Members) Forget(server edit.ServerRef, dryRun bool) (name string, pools []string, err error) {
-	return m.reaper.Forget(server, dryRun)
-}
 
 // appendMemberships completes m from the announcement of its agent, and appends a copy for each pool and address family.
 func appendMemberships(list []spec.Member, m spec.Member, a *gossip.Agent) []spec.Member {

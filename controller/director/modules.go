@@ -8,42 +8,42 @@ import (
 )
 
 // NeedsIPVS reports whether this director runs without IPVS, although the specification or one of its sources has services.
-func (d *Director) NeedsIPVS() bool {
-	f, unfit := d.store.InForce()
-	return f.NoIPVS != nil && (unfit != "" || len(d.missingModules()) > 0)
+func (s *Standings) NeedsIPVS() bool {
+	f, unfit := s.store.InForce()
+	return f.NoIPVS != nil && (unfit != "" || len(s.missingModules()) > 0)
 }
 
 // hasModule reports whether the kernel is known to have IPVS, or the module of a scheduler.
-func (d *Director) hasModule(module string) bool {
+func (s *Standings) hasModule(module string) bool {
 	if scheduler, ok := strings.CutPrefix(module, ipvs.Module+"_"); ok {
-		return d.Controller.UsesScheduler(scheduler)
+		return s.controller.UsesScheduler(scheduler)
 	}
-	return d.store.Written().NoIPVS == nil
+	return s.store.Written().NoIPVS == nil
 }
 
 // missingModules returns the value of [gossip.Trackers].Modules.
-func (d *Director) missingModules() map[string][]string {
-	f, _ := d.store.InForce()
+func (s *Standings) missingModules() map[string][]string {
+	f, _ := s.store.InForce()
 	out := make(map[string][]string)
 	add := func(group, module string) {
-		group = d.Roles.GroupOf(group)
+		group = s.roles.GroupOf(group)
 		if i, listed := slices.BinarySearch(out[group], module); !listed {
 			out[group] = slices.Insert(out[group], i, module)
 		}
 	}
 	if f.NoIPVS != nil {
-		contents := d.store.Sources().InForce()
+		contents := s.store.Sources().InForce()
 		for _, source := range f.Spec.Sources {
 			if content := contents[source.Name]; content != nil && len(content.Services) > 0 {
 				add(source.Group, ipvs.Module)
 			}
 		}
 	}
-	schedulers := d.Controller.MissingSchedulers()
+	schedulers := s.controller.MissingSchedulers()
 	if len(schedulers) == 0 {
 		return out
 	}
-	groups := groupsOfVIPs(&f.Spec, d.Roles.leading())
+	groups := groupsOfVIPs(&f.Spec, s.roles.leading())
 	for i := range f.Spec.Services {
 		if svc := &f.Spec.Services[i]; schedulers[svc.Key] != "" && groups[svc.VIP()] != "" {
 			add(groups[svc.VIP()], ipvs.Module+"_"+schedulers[svc.Key])
@@ -53,9 +53,9 @@ func (d *Director) missingModules() map[string][]string {
 }
 
 // MissingModules returns the kernel modules that the services need and that each live director lacks, sorted.
-func (d *Director) MissingModules() map[string][]string {
-	all, out := d.peers.Trackers(), make(map[string][]string)
-	all[d.Settings.Name] = d.ownTrackers()
+func (s *Standings) MissingModules() map[string][]string {
+	all, out := s.peers.Trackers(), make(map[string][]string)
+	all[s.o.Name] = s.ownTrackers()
 	for name, t := range all {
 		for _, modules := range t.Modules {
 			out[name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(out[name], modules))))

@@ -13,10 +13,10 @@ import (
 // reportPending reports the keys of a reloaded file that take effect at the next start.
 func (d *Director) reportPending(f *spec.File) {
 	keys := gossip.PendingKeys(d.Settings, cmp.Or(f.Cluster, d.Settings))
-	if f.Director.Socket != d.atStart.Socket {
+	if f.Director.Socket != d.o.File.Director.Socket {
 		keys = append(keys, "director.socket")
 	}
-	if f.Director.CheckMark != d.atStart.CheckMark {
+	if f.Director.CheckMark != d.o.File.Director.CheckMark {
 		keys = append(keys, "director.check_mark")
 	}
 	if len(keys) > 0 {

@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -20,13 +21,13 @@ const killWait = 2 * time.Second
 // its VIPs, so that the kernel keeps forwarding even if the next process starts slowly.
 func (d *Director) AwaitRestart(ctx context.Context) (gossip.RestartTurn, error) {
 	if d.Settings.Standalone {
-		d.restarting.Store(int64(lease.Now() + restartGrace))
+		d.release.expected.Store(int64(lease.Now() + restartGrace))
 		d.program(ctx) // which renews the VIPs
 	}
 	if err := d.store.PrepareLeaving(); err != nil {
 		return gossip.RestartTurn{}, err
 	}
-	return gossip.AwaitRestart(ctx, d.Node, d.Voters())
+	return gossip.AwaitRestart(ctx, d.Node, d.Membership.Voters())
 }
 
 // ReleaseForRestart removes the VIPs, releases their leases and ends the election, so that the next process waits neither for a lease nor
@@ -41,11 +42,13 @@ func (d *Director) ReleaseForRestart(ctx context.Context) error {
 	}
 }
 
-// release is the progress of [Director.ReleaseForRestart].
+// release is the progress of a restart; see [Director.AwaitRestart] and [Director.ReleaseForRestart].
 type release struct {
 	begun context.Context
 	begin context.CancelFunc
 	done  chan struct{}
+
+	expected atomic.Int64 // until when a standalone director expects a restart, in nanoseconds of [lease.Now]
 }
 
 func newRelease() *release {
@@ -54,7 +57,10 @@ func newRelease() *release {
 	return r
 }
 
-func (r *release) isRequested() bool { return r != nil && r.begun.Err() != nil }
+func (r *release) isRequested() bool { return r.begun.Err() != nil }
+
+// left returns how long the VIPs must stay on this host for an expected restart.
+func (r *release) left() time.Duration { return max(time.Duration(r.expected.Load())-lease.Now(), 0) }
 
 // runElection runs the election until ctx ends, or the leases are released for a restart.
 func (d *Director) runElection(ctx context.Context) error {
@@ -65,7 +71,7 @@ func (d *Director) runElection(ctx context.Context) error {
 		d.Roles.leave()
 		stopVoting()
 	})()
-	err := d.Election.Run(voting)
+	err := d.Election.RunWith(voting, d.elections)
 	close(d.release.done)
 	if err != nil || !wakeup.Sleep(ctx, killWait) {
 		return err
@@ -76,11 +82,6 @@ func (d *Director) runElection(ctx context.Context) error {
 // AwaitSpeakerRestart waits until the speakers of the other directors have their sessions, so that routers keep a path.
 func (d *Director) AwaitSpeakerRestart(ctx context.Context) (gossip.RestartTurn, error) {
 	return d.anycast.AwaitSpeakerRestart(ctx)
-}
-
-// restartLeft returns how long the VIPs must stay on this host for an expected restart.
-func (d *Director) restartLeft() time.Duration {
-	return max(time.Duration(d.restarting.Load())-lease.Now(), 0)
 }
 
 // contactRestartedVoters refreshes the election whenever a member changes, until ctx ends. The election cannot detect a restart by itself

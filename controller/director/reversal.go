@@ -10,13 +10,13 @@ import (
 )
 
 // Reversals returns a warning for each director that would take a group back after a handover.
-func (d *Director) Reversals(h gossip.Handover) (out []string) {
-	for _, group := range d.Settings.Groups {
+func (s *Standings) Reversals(h gossip.Handover) (out []string) {
+	for _, group := range s.o.Groups {
 		var all []standing
-		for _, c := range d.candidates(group, "") {
+		for _, c := range s.candidates(group, "") {
 			all = append(all, c.standing)
 		}
-		if name, why := reverser(all, h.To, d.Settings.Mode == clusterconf.Priority); name != "" && cmp.Or(h.Group, group) == group {
+		if name, why := reverser(all, h.To, s.o.Mode == clusterconf.Priority); name != "" && cmp.Or(h.Group, group) == group {
 			out = append(out, fmt.Sprintf("%s will take group %s back, because %s; to prevent that, run on %[1]s: drover maintenance on",
 				name, group, why))
 		}

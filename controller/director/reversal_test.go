@@ -41,11 +41,8 @@ func TestReversalIsPredicted(t *testing.T) {
 		w.configure("d1", firstVoters, "priority: 150, preempt: 1s,")
 		w.boot("d1")
 		toD2 := gossip.Handover{To: "d2"}
-		for _, name := range []string{"d1", "d2"} {
-			go w.director(name).FollowTrackers(w.t.Context())
-		}
 		w.until(30*time.Second, "both warn", func() bool {
-			return w.holder() == "d1" && len(w.director("d1").Reversals(toD2)) == 1 && len(w.director("d2").Reversals(toD2)) == 1
+			return w.holder() == "d1" && len(w.director("d1").Standings.Reversals(toD2)) == 1 && len(w.director("d2").Standings.Reversals(toD2)) == 1
 		})
 		w.must(w.director("d2").Roles.Handover(w.t.Context(), toD2))
 		w.until(30*time.Second, "d1 preempts", func() bool { return w.holder() == "d1" })

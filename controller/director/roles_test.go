@@ -53,7 +53,7 @@ func TestOnlyForcedRoleChangesWarn(t *testing.T) {
 		{"no majority", election.RoleChange{Role: election.Active, Alone: true}, false, slog.LevelWarn},
 	} {
 		var events eventRecorder
-		r := newRoles(rolesOptions{o: new(clusterconf.Options), events: events.event, vipsOf: func(string) []netip.Addr { return nil },
+		r := newRoles(nil, rolesOptions{o: new(clusterconf.Options), events: events.event, vipsOf: func(string) []netip.Addr { return nil },
 			impaired: func(string) bool { return false }, restarting: func() bool { return tc.restarting }})
 		r.report(t.Context(), tc.change, nil)
 		if len(events.list) != 1 || events.list[0].Level != tc.want {

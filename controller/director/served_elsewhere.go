@@ -6,45 +6,33 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/cluster/gossip"
 )
 
 // electionTime is how long a failover takes after the end of the lease.
 const electionTime = time.Second
 
-// activations returns since when this director has been active for its groups.
-func (r *Roles) activations() map[string]gossip.Activation {
-	out := make(map[string]gossip.Activation)
-	for name, g := range r.groups {
-		if now, since, _ := g.get(); now.Role == election.Active {
-			out[name] = gossip.Activation{Epoch: now.Epoch, Since: since.UTC()}
-		}
-	}
-	return out
-}
-
 // ServedElsewhere reports whether another director served a service at a time, and this one did not. Without a service, the group that
 // orders changes counts. known is false while this director has no contact with an active one.
-func (d *Director) ServedElsewhere(ctx context.Context, service string, when time.Time) (elsewhere, known bool) {
-	group := d.Roles.leading()
+func (s *Spokesman) ServedElsewhere(ctx context.Context, service string, when time.Time) (elsewhere, known bool) {
+	group := s.roles.leading()
 	if service != "" {
-		group = d.groupOf(service)
+		group = s.groupOf(service)
 	}
-	g := d.Roles.groups[group]
+	g := s.roles.groups[group]
 	if g == nil { // of an anycast VIP
-		group = d.Roles.leading()
-		g = d.Roles.groups[group]
+		group = s.roles.leading()
+		g = s.roles.groups[group]
 	}
-	st, err := d.Election.Status(ctx, group)
+	st, err := s.election.Status(ctx, group)
 	if err != nil || st.Role == election.Active {
 		return false, true
 	}
-	for r, x := range d.peers.Announcements {
+	for r, x := range s.peers.Announcements {
 		if r.Node != st.Holder || r.State != cluster.Alive {
 			continue
 		}
 		a, announced := x.Activations[group]
-		if !announced || a.Epoch < st.Epoch { // the announcement is from before the partition, or from a release up to 0.8
+		if !announced || a.Epoch < st.Epoch { // the announcement is from before the partition
 			break
 		}
 		g.mu.Lock()

@@ -100,7 +100,7 @@ func TestServingAlone(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.expect(fmt.Sprint(w.comment("d1", "alone")), "accepts no change")
 		w.expect(fmt.Sprint(w.promoteAlone("d2", time.Hour)), "another host answers")
-		_, err := w.director("d1").ForceVoters(w.t.Context())
+		_, err := w.director("d1").Voters.Force(w.t.Context())
 		w.expect(fmt.Sprint(err), "no majority without d2, w1")
 
 		flap := func(meanwhile func()) {

@@ -24,14 +24,14 @@ func withLongLeases(t *testing.T, voters []string, keys string, limit time.Durat
 
 func TestStepDownRightAfterMaintenanceOfStandby(t *testing.T) {
 	withLongLeases(t, firstVoters, "", 0, func(w *world) {
-		w.must(w.director("d2").EnterMaintenance(w.t.Context()))
+		w.must(w.director("d2").Maintenance.Enter(w.t.Context()))
 		time.Sleep(sampleInterval)
 		if w.director("d1").Roles.Handover(w.t.Context(), gossip.Handover{}) == nil {
 			w.t.Error("d1 has stepped down without a successor")
 		}
-		w.director("d2").SetMaintenance(false)
+		w.director("d2").Maintenance.Set(false)
 		time.Sleep(sampleInterval)
-		w.must(w.director("d1").EnterMaintenance(w.t.Context()))
+		w.must(w.director("d1").Maintenance.Enter(w.t.Context()))
 	})
 }
 
@@ -40,8 +40,8 @@ func TestMaintenanceOnAllDirectorsAtOnce(t *testing.T) {
 	withLongLeases(t, firstVoters, "", time.Second, func(w *world) {
 		d2 := w.director("d2")
 		w.must(d2.Election.SetEligible(w.t.Context(), "default", false, "maintenance")) // which is not announced yet
-		time.AfterFunc(sampleInterval, func() { d2.SetMaintenance(true) })
-		if w.director("d1").EnterMaintenance(w.t.Context()) == nil {
+		time.AfterFunc(sampleInterval, func() { d2.Maintenance.Set(true) })
+		if w.director("d1").Maintenance.Enter(w.t.Context()) == nil {
 			w.t.Error("the last director has entered maintenance")
 		}
 	})
@@ -53,10 +53,10 @@ func TestHandoverSkipsUnavailableDirector(t *testing.T) {
 			if stopped {
 				w.shutDown("d2")
 			} else {
-				w.must(w.director("d2").EnterMaintenance(w.t.Context()))
+				w.must(w.director("d2").Maintenance.Enter(w.t.Context()))
 			}
 			time.Sleep(3 * time.Second)
-			w.must(w.director("d1").EnterMaintenance(w.t.Context()))
+			w.must(w.director("d1").Maintenance.Enter(w.t.Context()))
 		})
 	}
 }
@@ -65,8 +65,8 @@ func TestHandoverOfSeveralGroups(t *testing.T) {
 	for _, mode := range []string{"lease", "priority"} {
 		withLongLeases(t, firstVoters, "groups: [a, b, default, e], mode: "+mode+",", 0, func(w *world) {
 			for _, name := range []string{"d1", "d2", "d1", "d2"} {
-				w.must(w.director(name).EnterMaintenance(w.t.Context()))
-				w.director(name).SetMaintenance(false)
+				w.must(w.director(name).Maintenance.Enter(w.t.Context()))
+				w.director(name).Maintenance.Set(false)
 				time.Sleep(3 * time.Second)
 			}
 		})
@@ -77,7 +77,7 @@ func TestHandoverOfSeveralGroups(t *testing.T) {
 func TestMaintenanceOfTwoDirectorsInTurn(t *testing.T) {
 	withLongLeases(t, threeDirectors, "", 0, func(w *world) {
 		for range 2 {
-			w.must(w.director(w.holder()).EnterMaintenance(w.t.Context()))
+			w.must(w.director(w.holder()).Maintenance.Enter(w.t.Context()))
 			time.Sleep(sampleInterval)
 		}
 	})

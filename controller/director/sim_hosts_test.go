@@ -68,9 +68,8 @@ func TestHandoverInModePriorityNamesTheBestSuccessor(t *testing.T) {
 			w.shutDown("d3")
 			w.configure("d3", all, "mode: priority,"+keys)
 			w.boot("d3")
-			go w.director("d3").FollowTrackers(w.t.Context()) // which publishes the priority
 			time.Sleep(5 * time.Second)
-			w.director("d1").SetMaintenance(true)
+			w.director("d1").Maintenance.Set(true)
 			w.until(time.Second, "the successor serves", func() bool { return w.holder() == want })
 			w.until(time.Second, "the handover is reported", func() bool { return strings.Contains(w.events(), "step-down in favour of "+want) })
 		})

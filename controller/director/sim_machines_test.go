@@ -130,7 +130,7 @@ func (p *simPool) setDrained(name string, on bool) {
 func (p *simPool) forget(name string) {
 	p.t.Helper()
 	p.until(time.Minute, name+" can be deleted", func() bool {
-		_, _, err := p.director(p.leader()).Members.Forget(edit.ServerRef{Name: name}, false)
+		_, _, err := p.director(p.leader()).Reaper.Forget(edit.ServerRef{Name: name}, false)
 		return err == nil
 	})
 	p.logf("deleted %s", name)

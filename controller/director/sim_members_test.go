@@ -189,7 +189,7 @@ func TestMembersAreRemembered(t *testing.T) {
 		w.boot("d1", "d2", "w1")
 		w.until(time.Minute, "the members that pass their checks serve", p.exact)
 		p.staysExact(time.Minute)
-		_, _, err := w.director(p.leader()).Members.Forget(edit.ServerRef{Name: "web1"}, false)
+		_, _, err := w.director(p.leader()).Reaper.Forget(edit.ServerRef{Name: "web1"}, false)
 		w.expect(err, "passes its checks")
 		p.forget("web2")
 		p.vanish(replaced)
@@ -279,8 +279,8 @@ func TestDeletedMemberStaysVoter(t *testing.T) {
 		w.powerOff("w1")
 		p.forget("w1")
 		w.until(time.Minute, "w1 leaves the pool", func() bool { return len(d.Members.all()) == 0 })
-		if _, known := d.Node.Member("w1"); !known || !slices.Contains(d.Voters(), "w1") {
-			t.Errorf("w1 is a node: %t; the voters are %v", known, d.Voters())
+		if _, known := d.Node.Member("w1"); !known || !slices.Contains(d.Membership.Voters(), "w1") {
+			t.Errorf("w1 is a node: %t; the voters are %v", known, d.Membership.Voters())
 		}
 	})
 }

@@ -45,10 +45,10 @@ func TestDirectorWithoutModulesRanksLast(t *testing.T) {
 		w.until(recovery, "d3 takes over", func() bool { return w.holder() == "d3" })
 		w.keepsHolder("d3", 20*time.Second)
 		d := w.director("d3")
-		if got := fmt.Sprint(d.MissingModules(), d.Ranking(spec.DefaultGroup, "d3")); got != "map[d1:[ip_vs] d2:[ip_vs_wrr]] [d2 d1]" {
+		if got := fmt.Sprint(d.Standings.MissingModules(), d.Standings.Ranking(spec.DefaultGroup, "d3")); got != "map[d1:[ip_vs] d2:[ip_vs_wrr]] [d2 d1]" {
 			w.t.Errorf("the missing modules and the successors are %s", got)
 		}
-		if !w.director("d1").NeedsIPVS() || w.director("d2").NeedsIPVS() {
+		if !w.director("d1").Standings.NeedsIPVS() || w.director("d2").Standings.NeedsIPVS() {
 			w.t.Error("only d1 must restart once it has IPVS")
 		}
 		w.powerOff("d3")
@@ -100,7 +100,7 @@ func TestStandbyMustTryTheSchedulerBeforeItTakesOver(t *testing.T) {
 		resume := sync.OnceFunc(w.host("d2").kernel.Block())
 		defer resume()
 		w.must(w.write("d1", strings.Replace(sourceText("web"), "port: 80", "port: 80, scheduler: mh", 1)))
-		w.until(recovery, "d2 learns what d1 lacks", func() bool { return len(w.director("d2").MissingModules()["d1"]) > 0 })
+		w.until(recovery, "d2 learns what d1 lacks", func() bool { return len(w.director("d2").Standings.MissingModules()["d1"]) > 0 })
 		w.keepsHolder("d1", 3*claimDelay)
 		resume()
 		w.keepsHolder("d1", 20*time.Second)

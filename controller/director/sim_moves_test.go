@@ -29,7 +29,7 @@ func TestVIPBecomesAnycast(t *testing.T) {
 		if arp, anycast := w.holders(); !slices.Equal(arp, []string{"d2"}) || len(anycast) > 0 {
 			w.t.Errorf("%v hold the VIP, and %v serve it as anycast", arp, anycast)
 		}
-		w.expect(w.director("d1").Warnings(), "d1 does not serve 192.0.2.100")
+		w.expect(w.warnings("d1"), "d1 does not serve 192.0.2.100")
 		if got := w.director("d1").served().Withheld; !slices.Equal(got, []netip.Addr{simVIP}) {
 			w.t.Errorf("the controller of d1 takes %v as withheld", got)
 		}
@@ -58,7 +58,7 @@ func TestVIPMoves(t *testing.T) {
 		w.must(w.edit("d1", func(string) string { return site("green") }))
 		time.Sleep(time.Second)
 		if _, waiting := w.director("d1").custody.Current().Withheld[simVIP]; waiting || w.holder() != "d1" {
-			w.t.Errorf("%q holds the VIP: %q", w.holder(), w.director("d1").Warnings())
+			w.t.Errorf("%q holds the VIP: %q", w.holder(), w.warnings("d1"))
 		}
 	})
 }

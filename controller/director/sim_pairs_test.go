@@ -78,10 +78,10 @@ func simulatePair(t *testing.T, lan bool, f func(w *world, holder, standby strin
 // countHooks returns how often a role hook of a running director has had to run since the call.
 func (w *world) countHooks(name string) *atomic.Int32 {
 	d, runs := w.director(name), new(atomic.Int32)
-	last, _ := d.AwaitRole(w.t.Context(), "default", func(RoleState) bool { return true })
+	last, _ := d.RoleWatch.Await(w.t.Context(), "default", func(RoleState) bool { return true })
 	go func() {
 		for ok := true; ok; runs.Add(1) {
-			last, ok = d.AwaitRole(w.t.Context(), "default", func(s RoleState) bool {
+			last, ok = d.RoleWatch.Await(w.t.Context(), "default", func(s RoleState) bool {
 				return s.Active != last.Active || s.Epoch != last.Epoch || s.Splits != last.Splits || s.Repairs != last.Repairs
 			})
 		}

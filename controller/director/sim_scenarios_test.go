@@ -43,7 +43,7 @@ func TestFoundingWithMajority(t *testing.T) {
 			w.expect(w.waiting("d1"), "no response from d2, which may belong to an existing cluster; a new one is created in 10s, or at once by")
 			limit := 12 * time.Second
 			if force {
-				_, err := w.director("d1").ForceVoters(w.t.Context())
+				_, err := w.director("d1").Voters.Force(w.t.Context())
 				w.must(err)
 				limit = 2 * time.Second
 			}
@@ -96,8 +96,8 @@ func TestTwoClusters(t *testing.T) {
 		if w.holder() != "d2" || w.clusterID("d1") != w.clusterID("d2") || w.content("d1") != site("green") {
 			w.t.Errorf("%q holds the VIP; d1 is in cluster %v with %q", w.holder(), w.clusterID("d1"), w.content("d1"))
 		}
-		w.expect(w.director("d1").Warnings(), "d3 belongs to another cluster")
-		w.expect(w.director("d3").Warnings(), "d3 and d2 both held 192.0.2.100, and d3 gives it up")
+		w.expect(w.warnings("d1"), "d3 belongs to another cluster")
+		w.expect(w.warnings("d3"), "d3 and d2 both held 192.0.2.100, and d3 gives it up")
 	})
 }
 
@@ -122,7 +122,7 @@ func TestSpecificationStaysInItsCluster(t *testing.T) {
 		if w.content("d1") != site("green") || w.content("d2") != site("green") || w.holder() == "" {
 			w.t.Errorf("%q holds the VIP of %q", w.holder(), w.content("d1"))
 		}
-		w.expect(w.director("d1").Warnings(), "d3 belongs to another cluster")
+		w.expect(w.warnings("d1"), "d3 belongs to another cluster")
 	})
 }
 
@@ -137,7 +137,7 @@ func TestForcedVotersMeetFormerOnes(t *testing.T) {
 		w.boot("d2")
 		time.Sleep(time.Second)
 		w.tolerant = true
-		_, err := w.director("d2").ForceVoters(w.t.Context())
+		_, err := w.director("d2").Voters.Force(w.t.Context())
 		w.must(err)
 		w.until(recovery, "both hold the VIP", func() bool { return w.holder() == "" })
 		w.heal()
@@ -156,7 +156,7 @@ func TestReinstalledWithoutActiveDirector(t *testing.T) {
 		w.boot("d2")
 		time.Sleep(election.FoundingDelay + 5*time.Second)
 		w.expect(w.waiting("d2"), "if they are lost for good, run: drover voters force")
-		_, err := w.director("d2").ForceVoters(w.t.Context())
+		_, err := w.director("d2").Voters.Force(w.t.Context())
 		w.must(err)
 		w.until(recovery, "d2 is in the same cluster again", func() bool { return w.clusterID("d2") == id })
 	})
@@ -180,7 +180,7 @@ func TestStandaloneGrowsAndShrinks(t *testing.T) {
 			w.boot("d2", "w1")
 			w.until(recovery, "d2 has the specification", func() bool { return strings.Contains(w.content("d2"), want) })
 			time.Sleep(5 * time.Second)
-			if warnings := w.director("d1").Warnings(); len(warnings) > 0 || w.holder() != "d1" {
+			if warnings := w.warnings("d1"); len(warnings) > 0 || w.holder() != "d1" {
 				w.t.Errorf("%q holds the VIP: %q", w.holder(), warnings)
 			}
 		}
@@ -235,7 +235,7 @@ func TestStandaloneJoinsServingCluster(t *testing.T) {
 		if w.content("d3") != site("default") || strings.Contains(w.host("d3").kernel.IP(), "192.0.2.200") {
 			w.t.Errorf("d3 has %q, and the addresses %s", w.content("d3"), w.host("d3").kernel.IP())
 		}
-		w.expect(w.director("d3").Warnings(), "drover apply -f ")
+		w.expect(w.warnings("d3"), "drover apply -f ")
 	})
 }
 

@@ -151,7 +151,7 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 		w.must(w.edit("d1", func(string) string { return taken })) // with force
 		w.awaitServed("web", "d1", "d2")
 		const warning = "service s59 of source k8s is not served: the specification uses 192.0.2.130"
-		if got := w.director("d2").Warnings(); !slices.Contains(got, warning) {
+		if got := w.warnings("d2"); !slices.Contains(got, warning) {
 			w.t.Errorf("warnings: %q", got)
 		}
 		for _, name := range []string{"d1", "d2"} {

@@ -151,10 +151,10 @@ func TestSuccessorHasSources(t *testing.T) {
 		w.must(w.write("d1", sourceText("s")))
 		time.Sleep(time.Second)
 		d := w.director("d1")
-		if got := d.candidates("default", "d1"); len(got) != 1 || got[0].outdated {
+		if got := d.Standings.candidates("default", "d1"); len(got) != 1 || got[0].outdated {
 			w.t.Errorf("the candidates are %+v, want d2", got)
 		}
-		if d.follower.CopiedTo(&gossip.Director{Spec: d.peers.Others()["d2"].Spec}) {
+		if d.store.CopiedTo(&gossip.Director{Spec: d.peers.Others()["d2"].Spec}) {
 			w.t.Error("a director that lacks the source counts as up to date")
 		}
 	})

@@ -48,12 +48,12 @@ func TestSourceOutlivesAllDirectors(t *testing.T) {
 			return slices.Equal(w.director("d3").peers.Membership().Directors, next[:2])
 		})
 		const warning = "d4 does not have source k8s yet: keep d1 running until it does"
-		w.until(recovery, "d3 warns", func() bool { return slices.Contains(w.director("d3").Warnings(), warning) })
+		w.until(recovery, "d3 warns", func() bool { return slices.Contains(w.warnings("d3"), warning) })
 		w.shutDown("d2")
 		w.expect(w.events(), "stopping although [d3 d4] lack acknowledged changes")
 		unblock[0]()
 		unblock[1]()
 		w.awaitServed("kept", "d3", "d4")
-		w.until(recovery, "the warning ends", func() bool { return !slices.Contains(w.director("d3").Warnings(), warning) })
+		w.until(recovery, "the warning ends", func() bool { return !slices.Contains(w.warnings("d3"), warning) })
 	})
 }

@@ -1,22 +1,14 @@
 package director
 
 import (
-	"log/slog"
-	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/replica"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 )
 
 // If the stored specification does not fit a director, for example after a change of its file, the director reports that, and neither
@@ -43,13 +35,8 @@ func TestStoredSpecificationDoesNotFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := slog.New(slog.DiscardHandler)
 	var events eventRecorder
-	d, err := New(Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Controller: controller.Options{Kernel: kerneltest.New("lo")},
-		Health: health.New(health.Options{Prober: &probe.Prober{}, Log: log}), Announce: func(...netip.Addr) {}, Event: events.event, Log: log, Registry: prometheus.NewRegistry()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := build(t, file, path, filepath.Join(dir, "data"), events.event)
 	f, unfit := d.Specification.InForce()
 	if source := d.Specification.Source(); !f.Unknown || unfit == "" || source.Hash != "" || !strings.Contains(source.Error, `"gold"`) {
 		t.Errorf("unknown %t, unfit %q, announced as %+v", f.Unknown, unfit, source)

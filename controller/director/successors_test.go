@@ -34,11 +34,11 @@ func TestPlannedHandoversFollowTheRanking(t *testing.T) {
 		want   string
 	}{
 		"stepdown":    {func(w *world) { w.must(w.director("d1").Roles.Handover(w.t.Context(), gossip.Handover{})) }, "d3"},
-		"maintenance": {func(w *world) { w.director("d1").SetMaintenance(true) }, "d3"},
+		"maintenance": {func(w *world) { w.director("d1").Maintenance.Set(true) }, "d3"},
 		"stop":        {func(w *world) { w.shutDown("d1") }, "d3"},
 		"the best one has just failed": {func(w *world) {
 			w.partition("d3", "d1", "d2")
-			w.director("d1").SetMaintenance(true)
+			w.director("d1").Maintenance.Set(true)
 		}, "d2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -49,9 +49,8 @@ func TestPlannedHandoversFollowTheRanking(t *testing.T) {
 				w.shutDown("d3")
 				w.configure("d3", all, "priority: 101,")
 				w.boot("d3")
-				go w.director("d3").FollowTrackers(w.t.Context()) // which publishes the priority
 				time.Sleep(15 * time.Second)
-				if got := w.director("d2").Ranking("default", "d1"); !slices.Equal(got, []string{"d3", "d2"}) {
+				if got := w.director("d2").Standings.Ranking("default", "d1"); !slices.Equal(got, []string{"d3", "d2"}) {
 					w.t.Errorf("a standby shows the ranking %v", got)
 				}
 				tc.giveUp(w)

@@ -23,14 +23,14 @@ func orderText(order map[ipvs.Key][]ipvs.DestKey) map[string][]string {
 
 // referenceDirector returns the state of the director whose table the others must match: the leader, or otherwise any director that serves.
 // It returns nil if there is no other director.
-func (d *Director) referenceDirector() (out *gossip.Routing) {
-	others := d.peers.Others()
+func (c *Cluster) referenceDirector() (out *gossip.Routing) {
+	others := c.peers.Others()
 	for _, name := range slices.Sorted(maps.Keys(others)) {
 		x := others[name]
 		if x.Routing == nil || x.Routing.Table == "" {
 			continue
 		}
-		if slices.Contains(x.Active, d.Roles.leading()) {
+		if slices.Contains(x.Active, c.roles.leading()) {
 			return x.Routing
 		}
 		if out == nil {
@@ -41,9 +41,9 @@ func (d *Director) referenceDirector() (out *gossip.Routing) {
 }
 
 // orderOf returns the order in which the other directors added the real servers of an anycast service, based on
-// [Director.referenceDirector]. Nil means the order of the addresses, and an empty list that the order is unknown and must not change.
-func (d *Director) orderOf(service ipvs.Key) []ipvs.DestKey {
-	from := d.referenceDirector()
+// [Cluster.referenceDirector]. Nil means the order of the addresses, and an empty list that the order is unknown and must not change.
+func (c *Cluster) orderOf(service ipvs.Key) []ipvs.DestKey {
+	from := c.referenceDirector()
 	if from == nil {
 		return nil
 	}
@@ -61,14 +61,14 @@ func (d *Director) orderOf(service ipvs.Key) []ipvs.DestKey {
 }
 
 // synchronised reports whether this director has the table and the connections of the others, which anycast VIPs require.
-func (d *Director) synchronised(ctx context.Context) bool {
-	report := d.Report(ctx)
-	if m := d.referenceDirector(); m != nil && m.Table != report.Shape.Sum {
-		d.Controller.Reconcile() // the tables may differ only in the order of real servers
+func (c *Cluster) synchronised(ctx context.Context, k *kernelReporter) bool {
+	report := k.report(ctx)
+	if m := c.referenceDirector(); m != nil && m.Table != report.Shape.Sum {
+		k.controller.Reconcile() // the tables may differ only in the order of real servers
 		return false
 	}
 	own := report.Connections
-	for _, other := range d.peers.Others() {
+	for _, other := range c.peers.Others() {
 		if !KnowsConnections(own, other.Conns) {
 			return false
 		}

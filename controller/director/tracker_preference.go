@@ -71,9 +71,9 @@ type preference struct {
 	pause     time.Duration // from requested until the next request
 }
 
-// FollowTrackers publishes the state of this director's trackers, and requests the groups for which optional trackers prefer it, until ctx
-// ends. Pass it to [Director.Run].
-func (d *Director) FollowTrackers(ctx context.Context) {
+// followTrackers publishes the state of this director's trackers, and requests the groups for which optional trackers prefer it, until ctx
+// ends.
+func (d *Director) followTrackers(ctx context.Context) {
 	if d.Settings.Standalone {
 		return
 	}
@@ -82,7 +82,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	members, stopMembers := d.Node.WatchMembers()
 	defer stopMembers()
 	o := preferenceOptions{name: d.Settings.Name, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
-		eligibility: d.Eligibility, roles: d.Roles, store: d.store, candidates: d.candidates, hasModule: d.hasModule}
+		eligibility: d.Eligibility, roles: d.Roles, store: d.store, candidates: d.Standings.candidates, hasModule: d.Standings.hasModule}
 	groups := make([]preference, len(d.Settings.Groups))
 	for i, g := range d.Settings.Groups {
 		groups[i] = preference{preferenceOptions: o, group: g}
@@ -91,14 +91,14 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 		updated := d.Eligibility.watch()
 		trackers, others := d.peers.Trackers(), d.peers.Others()
 		d.Eligibility.configured.SetProven(trackers)
-		d.modules.Store(d.missingModules())
-		own, trials := d.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
+		d.Standings.modules.Store(d.Standings.missingModules())
+		own, trials := d.Standings.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
 		problems := append(trials, blindProblems(d.Settings.Name, d.crossCheck.Findings())...)
 		if err := errors.Join(gossip.TrackersRecord.Publish(d.Node, own), gossip.Report(d.Node, "trackers", problems...)); err != nil {
 			d.log.Warn("failed to publish the state of the trackers", "error", err)
 		}
 		var poll <-chan time.Time
-		_, undecided := d.blindness()
+		_, undecided := d.Standings.blindness()
 		for i := range groups {
 			groups[i].undecided = undecided[groups[i].group]
 			if groups[i].evaluate(ctx, own, trackers, others) {

@@ -7,69 +7,93 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/controller/director/internal/quorum"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-// wantedVoters returns the voters in the file of each live node, in the format of an [election.VoterList].
-func (d *Director) wantedVoters() map[string]string {
+// Voters announces the voters in force and those in this director's file, and reports the progress of their change.
+type Voters struct {
+	o        *clusterconf.Options
+	log      *slog.Logger
+	events   events
+	node     *cluster.Node
+	election *lease.Keeper
+	peers    *peers.Peers
+	changed  func() // called when there are changes to announce
+
+	announcing sync.Mutex
+}
+
+// follow announces the voters after each value on listed, until ctx ends.
+func (v *Voters) follow(ctx context.Context, listed <-chan struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-listed:
+			v.announce()
+		}
+	}
+}
+
+// wanted returns the voters in the file of each live node, in the format of an [election.VoterList].
+func (v *Voters) wanted() map[string]string {
 	out := make(map[string]string)
-	for name, v := range gossip.VotersRecord.Alive(d.Node) {
-		out[name] = strings.Join(slices.Sorted(slices.Values(v.Wanted)), ",")
+	for name, record := range gossip.VotersRecord.Alive(v.node) {
+		out[name] = strings.Join(slices.Sorted(slices.Values(record.Wanted)), ",")
 	}
 	return out
 }
 
-// announceVoters publishes the voters of this director and its cluster.
-func (d *Director) announceVoters() {
-	if d.Settings.Mode == clusterconf.Priority {
+// announce publishes the voters of this director and its cluster.
+func (v *Voters) announce() {
+	if v.o.Mode == clusterconf.Priority {
 		return
 	}
-	d.announcingVoters.Lock()
-	defer d.announcingVoters.Unlock()
+	v.announcing.Lock()
+	defer v.announcing.Unlock()
 	var next []string
-	if p := d.peers.NextVoters(); p != nil {
+	if p := v.peers.NextVoters(); p != nil {
 		next = *p
 	}
-	if err := gossip.PublishVoters(d.Node, d.Settings, d.Election.Membership(), next); err != nil {
-		d.log.Warn("failed to announce the voters in force", "error", err)
+	if err := gossip.PublishVoters(v.node, v.o, v.election.Membership(), next); err != nil {
+		v.log.Warn("failed to announce the voters in force", "error", err)
 	}
-	d.announceSoon()
+	v.changed()
 }
 
-// setNextVoters records the voters of a file that was reloaded. They take effect at the next start, but already show who is leaving.
-func (d *Director) setNextVoters(o *clusterconf.Options) {
+// setNext records the voters of a file that was reloaded. They take effect at the next start, but already show who is leaving.
+func (v *Voters) setNext(o *clusterconf.Options) {
 	names := o.Names()
-	if slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(d.Settings.Names()))) {
-		d.peers.SetNextVoters(nil)
+	if slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(v.o.Names()))) {
+		v.peers.SetNextVoters(nil)
 	} else {
-		d.peers.SetNextVoters(&names)
+		v.peers.SetNextVoters(&names)
 	}
-	d.announceVoters()
+	v.announce()
 }
 
-// VoterWarnings reports files that name voters other than those in force, and what a change is waiting for.
-func (d *Director) VoterWarnings(ctx context.Context) []string {
-	return problem.Texts(d.voterProblems(ctx))
-}
-
-func (d *Director) voterProblems(ctx context.Context) (out []problem.Problem) {
-	if d.Settings.Mode == clusterconf.Priority {
+// problems reports files that name voters other than those in force, and what a change is waiting for.
+func (v *Voters) problems(ctx context.Context) (out []problem.Problem) {
+	if v.o.Mode == clusterconf.Priority {
 		return nil
 	}
-	if next := d.peers.NextVoters(); next != nil {
+	if next := v.peers.NextVoters(); next != nil {
 		names := strings.Join(*next, ", ")
-		out = append(out, problem.Remark.Newf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, names))
+		out = append(out, problem.Remark.Newf("the file of %s names new voters (%s): run drover restart there", v.o.Name, names))
 	}
-	wanted := d.wantedVoters()
-	for _, group := range d.Settings.Groups {
-		st, err := d.Election.Status(ctx, group)
+	wanted := v.wanted()
+	for _, group := range v.o.Groups {
+		st, err := v.election.Status(ctx, group)
 		if err != nil || st.Voters.New == "" {
 			continue
 		}
@@ -115,15 +139,15 @@ func voterChange(l election.VoterList, wanted map[string]string, holder string) 
 
 func spaced(names string) string { return strings.ReplaceAll(names, ",", ", ") }
 
-// ForceVoters puts the voters in this director's file into force although a majority of the previous ones is lost. It returns an error
+// Force puts the voters in this director's file into force although a majority of the previous ones is lost. It returns an error
 // while that majority responds, because the list then changes automatically, and if the new voters have no majority either.
-func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error) {
-	if d.Settings.Mode == clusterconf.Priority {
+func (v *Voters) Force(ctx context.Context) (voters []string, err error) {
+	if v.o.Mode == clusterconf.Priority {
 		return nil, admin.Refuse(http.StatusConflict, "mode priority has no voters")
 	}
-	voters = slices.Sorted(slices.Values(d.Settings.Names()))
-	for _, group := range d.Settings.Groups {
-		st, err := d.Election.Status(ctx, group)
+	voters = slices.Sorted(slices.Values(v.o.Names()))
+	for _, group := range v.o.Groups {
+		st, err := v.election.Status(ctx, group)
 		if err != nil {
 			return nil, err
 		}
@@ -132,8 +156,8 @@ func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error)
 				st.Holder, group)
 		}
 		alive := func(name string) bool {
-			m, ok := d.Node.Member(name)
-			return name == d.Settings.Name || ok && m.State == cluster.Alive
+			m, ok := v.node.Member(name)
+			return name == v.o.Name || ok && m.State == cluster.Alive
 		}
 		missing := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return alive(name) && st.Missing[name] == "" })
 		if 2*len(missing) >= len(voters) {
@@ -146,26 +170,9 @@ func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error)
 				"a majority of the voters in force (%s) is up: the voters change without force, see drover status", l)
 		}
 	}
-	if err := d.Election.ForceVoters(ctx); err != nil {
+	if err := v.election.ForceVoters(ctx); err != nil {
 		return nil, err
 	}
-	d.events.add(slog.LevelWarn, "election", "voters are now %s, by force", strings.Join(voters, ", "))
+	v.events.add(slog.LevelWarn, "election", "voters are now %s, by force", strings.Join(voters, ", "))
 	return voters, nil
-}
-
-// Directors returns the names of the directors of this cluster, including those that are joining or leaving.
-func (d *Director) Directors() []string { return d.peers.Membership().Directors }
-
-// Leaving returns the directors that are being removed from the cluster.
-func (d *Director) Leaving() []string {
-	m := d.peers.Membership()
-	return slices.DeleteFunc(slices.Clone(m.Directors), func(name string) bool { return !m.Leaving(name) })
-}
-
-// Foreign returns the live nodes of other clusters.
-func (d *Director) Foreign() []string { return d.peers.Membership().Foreign }
-
-// Voters returns the voters in force together with those in this director's file.
-func (d *Director) Voters() []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Election.Membership().Voters(), d.Settings.Names()))))
 }

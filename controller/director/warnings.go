@@ -19,15 +19,12 @@ const rejectedPacketsTTL = time.Hour
 
 // Problems returns the problems of the cluster that this director detects.
 func (d *Director) Problems(ctx context.Context) []problem.Problem {
-	return append(d.problems(), d.voterProblems(ctx)...)
+	return append(d.problems(), d.Voters.problems(ctx)...)
 }
-
-// Warnings returns the texts of [Director.Problems], except for [Director.VoterWarnings].
-func (d *Director) Warnings() []string { return problem.Texts(d.problems()) }
 
 func (d *Director) problems() []problem.Problem {
 	out := d.follower.Problems()
-	for peer, when := range d.electionEvents.mismatches() {
+	for peer, when := range d.elections.events.mismatches() {
 		if m, ok := d.Node.Member(peer); ok && m.State != cluster.Alive {
 			continue // it may have been removed for good
 		}

@@ -33,14 +33,26 @@ func TestOnlyClustersInModePriorityHaveAnArbiter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d, err := New(Options{File: file, Path: path, DataDir: dir, Controller: controller.Options{Kernel: kerneltest.New("lo")},
-			Health: health.New(health.Options{}), Announce: func(...netip.Addr) {}, Event: func(Event) {},
-			Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
-		if err != nil {
-			t.Fatal(err)
-		}
+		d := build(t, file, path, dir, func(Event) {})
 		if got := d.vips.arbiter != nil; got != tc.want {
 			t.Errorf("%s: has an arbiter: %t, want %t", tc.name, got, tc.want)
 		}
 	}
+}
+
+// build returns a director on a fake kernel. It does not run.
+func build(t *testing.T, f *spec.File, path, dataDir string, event func(Event)) *Director {
+	t.Helper()
+	k := kerneltest.New("lo")
+	c, err := OpenCluster(ClusterOptions{File: f, Path: path, DataDir: dataDir, Kernel: k, Event: event, Log: slog.New(slog.DiscardHandler),
+		Registry: prometheus.NewRegistry()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := New(c, Options{Controller: controller.Options{Kernel: k}, Table: k.Services, Health: health.New(health.Options{}),
+		Announce: func(...netip.Addr) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
 }

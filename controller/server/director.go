@@ -91,15 +91,7 @@ func Run(ctx context.Context, opts Options) error {
 	prober, closeProber := newProber(file.Director.CheckMark, &d.filters.nat, log)
 	stopProber := func() { release(closeProber) }
 	defer stopProber()
-	guarded := guardedProber{prober, func() *spec.File { return d.director.Specification.Own() }}
-	d.health = health.New(health.Options{Prober: guarded, Direct: func() bool { return prober.NAT.Open() != nil },
-		Marks: file.Director.CheckMark, Log: log.With("component", "health"),
-		Event: d.events.Health, Poller: newPoller(prober, log), Routed: nexthop.Routed})
-	co, err := d.controllerOptions(k)
-	if err != nil {
-		return err
-	}
-	o := director.Options{File: file, Controller: co, Table: k.Services, InUse: configcheck.AddressesInUse}
+	o := director.Options{Table: k.Services, InUse: configcheck.AddressesInUse}
 	fencing := "none: a standalone director needs no lease"
 	if file.Cluster != nil {
 		if err := process.RaisePriority(); err != nil {
@@ -114,7 +106,19 @@ func Run(ctx context.Context, opts Options) error {
 			}
 		}
 	}
-	if err := d.join(o, k, fencing); err != nil {
+	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: d.Config, DataDir: d.DataDir, StateDir: d.StateDir, Kernel: k,
+		Event: d.events.Director, Log: log, Registry: d.registry})
+	if err != nil {
+		return err
+	}
+	d.health = health.New(health.Options{Prober: guardedProber{prober, c.Own}, Direct: func() bool { return prober.NAT.Open() != nil },
+		Marks: file.Director.CheckMark, Log: log.With("component", "health"),
+		Event: d.events.Health, Poller: newPoller(prober, log), Routed: nexthop.Routed})
+	o.Controller, err = d.controllerOptions(k)
+	if err != nil {
+		return err
+	}
+	if err := d.join(c, o, k, fencing); err != nil {
 		return err
 	}
 	if o.Fence == nil {
@@ -167,9 +171,8 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 }
 
 // join creates the director and adds it to its cluster. guard describes how the lease is enforced.
-func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
-	o.Path, o.DataDir, o.Health, o.Announce = d.Config, d.DataDir, d.health, d.announcer.AnnounceNow
-	o.Waiting, o.Event, o.Log, o.Registry = d.Notifier.Waiting, d.events.Director, d.Log, d.registry
+func (d *wiring) join(c *director.Cluster, o director.Options, k hostKernel, guard string) error {
+	o.Health, o.Announce, o.Waiting = d.health, d.announcer.AnnounceNow, d.Notifier.Waiting
 	// The director calls these functions only once it runs.
 	o.Replaced = func(s *spec.Spec) {
 		d.server.View.SetSpec(s)
@@ -177,7 +180,7 @@ func (d *wiring) join(o director.Options, k hostKernel, guard string) error {
 		d.clients.SetSpec(s)
 	}
 	var err error
-	if d.director, err = director.New(o); err != nil {
+	if d.director, err = director.New(c, o); err != nil {
 		return err
 	}
 	d.clients = d.newClientMonitor(k)
@@ -250,7 +253,7 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 		group.Go(func() error { return d.awaitIPVS(groupCtx) })
 	}
 	group.Go(func() error {
-		return d.director.Run(groupCtx, d.server.Tickets.Run, d.director.FollowTrackers, d.server.Files.Run)
+		return d.director.Run(groupCtx, d.server.Tickets.Run, d.server.Files.Run)
 	})
 	group.Go(func() error {
 		d.Follow(groupCtx, d.director.Ready(), func(why string) { r.reload(groupCtx, why) }, read)

@@ -74,7 +74,7 @@ func (d *wiring) awaitIPVS(ctx context.Context) error {
 			return nil
 		case <-time.After(ipvsRetry):
 		}
-		if !d.director.NeedsIPVS() {
+		if !d.director.Standings.NeedsIPVS() {
 			continue
 		}
 		if client, err := ipvs.Dial(ctx, ipvs.Config{}); err == nil {

@@ -14,7 +14,7 @@ import (
 func (d *wiring) newRoleHooks(ctx context.Context) *rolehook.Runner {
 	return rolehook.New(rolehook.Options{
 		Groups:   d.director.Settings.Groups,
-		Await:    d.director.AwaitRole,
+		Await:    d.director.RoleWatch.Await,
 		Stopping: func() bool { return ctx.Err() != nil },
 		KeepsVIPs: func() bool {
 			return d.director.Settings.Standalone && d.director.Specification.Own().Director.OnStop == spec.Keep

@@ -89,7 +89,7 @@ func (t *Notifications) add(seq uint64, e notify.Event) {
 // NewPager returns the pager that sends incidents to these sinks. It is called once, after [Notifications.SetDirector].
 func (t *Notifications) NewPager(log *slog.Logger) *incident.Pager {
 	d := t.cluster.Load()
-	p := incident.New(incident.Options{Node: d.Node, Foreign: d.Foreign, Sinks: t, DataDir: t.log.DataDir(), Log: log})
+	p := incident.New(incident.Options{Node: d.Node, Foreign: d.Membership.Foreign, Sinks: t, DataDir: t.log.DataDir(), Log: log})
 	t.pager.Store(p)
 	return p
 }
@@ -123,10 +123,10 @@ func (t *Notifications) outdated(ctx context.Context, e *notify.Event) (outdated
 	switch opened := incident.Doubtful(e); {
 	case d == nil:
 	case !opened.IsZero(): // the director of the first group sends all incidents
-		outdated, known = d.ServedElsewhere(ctx, "", opened)
+		outdated, known = d.Spokesman.ServedElsewhere(ctx, "", opened)
 		return outdated && t.pager.Load().Retract(e), known
 	case e.Kind == notifyconf.Verdict, e.Kind == notifyconf.Health:
-		return d.ServedElsewhere(ctx, e.Service, e.Time)
+		return d.Spokesman.ServedElsewhere(ctx, e.Service, e.Time)
 	}
 	return false, true
 }
@@ -138,7 +138,7 @@ func (t *Notifications) mustSend(ctx context.Context, e *notify.Event) bool {
 		return true
 	}
 	active, _ := e.Mark.([]string)
-	return d.Speaks(ctx, e.Service, e.Time, active)
+	return d.Spokesman.Speaks(ctx, e.Service, e.Time, active)
 }
 
 // seenByAll reports whether all directors see an event, and not only this one.

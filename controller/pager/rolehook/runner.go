@@ -22,7 +22,7 @@ import (
 // Options are the dependencies of a [Runner].
 type Options struct {
 	Groups []string
-	// Await is [director.Director.AwaitRole].
+	// Await is [director.RoleWatch.Await].
 	Await func(ctx context.Context, group string, accept func(director.RoleState) bool) (director.RoleState, bool)
 	// Stopping reports whether a graceful shutdown has begun.
 	Stopping func() bool

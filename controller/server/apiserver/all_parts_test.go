@@ -20,7 +20,7 @@ func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *
 	s := joinedWith(t, dir, text, log, reg, true)
 	reg.MustRegister(s.View.Collectors()...)
 	hooks := rolehook.New(rolehook.Options{
-		Groups: s.director.Settings.Groups, Await: s.director.AwaitRole,
+		Groups: s.director.Settings.Groups, Await: s.director.RoleWatch.Await,
 		Stopping: func() bool { return t.Context().Err() != nil }, KeepsVIPs: func() bool { return false },
 		Report: func(level slog.Level, _, text string) { s.AddEvent(level, notifyconf.RoleHook, text) },
 	})
@@ -30,7 +30,7 @@ func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *
 	runtest.Start(t, s.Health.Run)
 	runtest.Start(t, s.Notifications.Run)
 	runtest.Start(t, func(ctx context.Context) error {
-		return s.director.Run(ctx, s.director.FollowTrackers, s.Files.Run)
+		return s.director.Run(ctx, s.Files.Run)
 	})
 	return s
 }

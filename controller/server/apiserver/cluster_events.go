@@ -48,7 +48,7 @@ func (s *Server) clusterEvents(ctx context.Context, after map[string]uint64) *ap
 	next := make(map[string]uint64)
 	var mu sync.Mutex // guards out and next
 	var all sync.WaitGroup
-	names := append(slices.Clone(s.director.Directors()), s.director.Settings.Name)
+	names := append(slices.Clone(s.director.Membership.Directors()), s.director.Settings.Name)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		all.Go(func() {

@@ -75,16 +75,19 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks,
-		Announce: announcer.AnnounceNow, Event: eventLog.Director, Log: log,
-		Registry: reg, Offline: true, Table: table.Services, Controller: controller.Options{Kernel: k}}
+	member, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Kernel: k,
+		Event: eventLog.Director, Log: log, Registry: reg})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := director.Options{Health: checks, Announce: announcer.AnnounceNow, Offline: true, Table: table.Services, Controller: controller.Options{Kernel: k}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
 		o.Announce = func(...netip.Addr) {}
 	}
 	var s *Server
 	o.Replaced = func(full *spec.Spec) { s.View.SetSpec(full) }
-	d, err := director.New(o)
+	d, err := director.New(member, o)
 	if err == nil {
 		err = d.Node.Listen()
 	}
@@ -123,7 +126,7 @@ func newKeyServer(t *testing.T, third string, role cluster.Role) *keyServer {
 	seed := s.d1.Address().String()
 	gossiptest.Join(t, &s.net, "d2", cluster.Director, seed)
 	s.third, _ = gossiptest.Join(t, &s.net, third, role, seed)
-	s.Server = &Server{director: &director.Director{Node: s.d1}, events: events.NewLog(slog.New(slog.DiscardHandler))}
+	s.Server = &Server{director: &director.Director{Cluster: &director.Cluster{Node: s.d1}}, events: events.NewLog(slog.New(slog.DiscardHandler))}
 	s.Files = new(hostfiles.Sharer)
 	s.until(cluster.Alive)
 	return s

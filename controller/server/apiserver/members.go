@@ -20,7 +20,7 @@ func (s *Server) forgetMember(ctx context.Context, q api.Forget) (*api.Forgotten
 	if q.Server == "" {
 		return nil, admin.Refuse(http.StatusBadRequest, "server is missing: expected the name or the address of a member")
 	}
-	name, pools, err := s.director.Members.Forget(edit.ParseServer(q.Server), q.DryRun)
+	name, pools, err := s.director.Reaper.Forget(edit.ParseServer(q.Server), q.DryRun)
 	if err == nil { // the incident of a member outlasts its place in the pool
 		paged, found := s.View.DeleteServer(cmp.Or(name, q.Server), q.DryRun)
 		if found && name == "" {
@@ -31,7 +31,7 @@ func (s *Server) forgetMember(ctx context.Context, q api.Forget) (*api.Forgotten
 	if name == "" {
 		return out, err
 	}
-	if slices.Contains(s.director.Voters(), name) {
+	if slices.Contains(s.director.Membership.Voters(), name) {
 		out.Warnings = append(out.Warnings, name+" is still a voter: replace it in cluster.voters")
 	}
 	if !q.DryRun {

@@ -21,28 +21,28 @@ func (s *Server) Handover(ctx context.Context, h gossip.Handover) error {
 }
 
 // Reversals returns warnings if a handover would not last.
-func (s *Server) Reversals(h gossip.Handover) []string { return s.director.Reversals(h) }
+func (s *Server) Reversals(h gossip.Handover) []string { return s.director.Standings.Reversals(h) }
 
 func (s *Server) maintenance(ctx context.Context, x api.Maintenance) error {
 	if !x.On {
-		if err := s.director.PersistMaintenance(false); err != nil {
+		if err := s.director.Maintenance.Persist(false); err != nil {
 			return fmt.Errorf("maintenance stays on, because its end cannot be stored: %w", err)
 		}
-		s.director.SetMaintenance(false)
+		s.director.Maintenance.Set(false)
 		return nil
 	}
 	if err := s.needsCluster("no other director can take its VIPs; to remove them from this host, stop drover-director"); err != nil {
 		return err
 	}
 	if x.Force {
-		s.director.SetMaintenance(true)
-	} else if err := s.director.EnterMaintenance(ctx); err != nil {
+		s.director.Maintenance.Set(true)
+	} else if err := s.director.Maintenance.Enter(ctx); err != nil {
 		return err
 	}
 	if !x.Persist {
 		return nil
 	}
-	if err := s.director.PersistMaintenance(true); err != nil {
+	if err := s.director.Maintenance.Persist(true); err != nil {
 		return fmt.Errorf("maintenance is on, but may end at the next restart, because it cannot be stored: %w", err)
 	}
 	return nil
@@ -57,7 +57,7 @@ func (s *Server) needsCluster(why string) error {
 }
 
 func (s *Server) forceVoters(ctx context.Context) (api.Voters, error) {
-	voters, err := s.director.ForceVoters(ctx)
+	voters, err := s.director.Voters.Force(ctx)
 	return api.Voters{Voters: voters}, err
 }
 

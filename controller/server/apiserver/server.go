@@ -57,7 +57,9 @@ func New(d *director.Director, ev *events.Log, o Options) *Server {
 	texts := documents{spec: d.Specification, path: o.Config}
 	s := &Server{Options: o, documents: texts, drainer: d.Specification.NewDrainer(drainEditor{texts, o.View}.edit), director: d, events: ev,
 		submitted: make(chan struct{}, maxSubmitted)}
-	isDirector := func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) }
+	isDirector := func(name string) bool {
+		return name == d.Settings.Name || slices.Contains(d.Membership.Directors(), name)
+	}
 	examiner.Serve(d.Node, isDirector)
 	gossip.Call[siteview.TableRequest, []byte](gossip.KindTable).Serve(d.Node, onlyFor(isDirector, s.serveTable))
 	gossip.ClientsCall.Serve(d.Node, onlyFor(isDirector, s.serveClients))

@@ -160,7 +160,7 @@ func TestEventsNameFailedDirectors(t *testing.T) {
 	failing := kerneltest.New("lo", "eth0")
 	failing.FailApply(func(ipvs.Command) error { return errors.ErrUnsupported })
 	RunningOn(t, t.TempDir(), file("d1"), failing)
-	polltest.Until(t, "d1 has joined", func() bool { return len(s.director.Peers()) == 1 })
+	polltest.Until(t, "d1 has joined", func() bool { return len(s.director.Membership.Peers()) == 1 })
 	ask("POST", "/v1/zero", api.Zero{}, new(api.Zeroed))
 	ask("PUT", "/v1/timeouts", api.Timeouts{TCP: 600}, new([]api.NodeTimeouts))
 	if events := eventTexts(s.Events()); strings.Count(events, "; not confirmed by d1, d2") != 2 {
@@ -214,7 +214,7 @@ func TestHangingDirectorDoesNotBlockOthers(t *testing.T) {
 					kerneltest.New("lo", "eth0"), &hookedKernel{changed: hook})
 				runtest.Start(t, func(ctx context.Context) error { return d.director.Run(ctx) })
 			}
-			polltest.Until(t, "all have joined", func() bool { return len(s.director.Peers()) == 2 })
+			polltest.Until(t, "all have joined", func() bool { return len(s.director.Membership.Peers()) == 2 })
 			ask(tc.method, "/v1/"+name, tc.body, new(any))
 			polltest.Until(t, "d2 has made the change", changed.Load)
 			if events := eventTexts(s.Events()); !strings.Contains(events, "; not confirmed by d1") {

@@ -44,7 +44,7 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 	if err != nil {
 		return nil, err
 	}
-	dir, peers := s.director, s.director.Peers()
+	dir, peers := s.director, s.director.Membership.Peers()
 	got, failed := siteview.AskTables[api.Timeouts](ctx, s.View, peers, siteview.TableRequest{Op: "timeouts", Timeouts: t})
 	got[dir.Settings.Name] = *here
 	out := []api.NodeTimeouts{{Node: dir.Settings.Name, Timeouts: *here}}
@@ -60,7 +60,7 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 
 // unconfirmed returns the end of an event that names the directors other than done, including unreachable ones; "" if there are none.
 func (s *Server) unconfirmed(done []string) string {
-	directors := slices.DeleteFunc(slices.Clone(s.director.Directors()), func(name string) bool { return slices.Contains(done, name) })
+	directors := slices.DeleteFunc(slices.Clone(s.director.Membership.Directors()), func(name string) bool { return slices.Contains(done, name) })
 	if len(directors) == 0 {
 		return ""
 	}
@@ -102,7 +102,7 @@ func (s *Server) resetCounters(ctx context.Context, z api.Zero) (*api.Zeroed, er
 		return nil, err
 	}
 	dir := s.director
-	done, failed := siteview.AskTables[struct{}](ctx, s.View, dir.Peers(), siteview.TableRequest{Op: "zero", Service: key})
+	done, failed := siteview.AskTables[struct{}](ctx, s.View, dir.Membership.Peers(), siteview.TableRequest{Op: "zero", Service: key})
 	out := &api.Zeroed{Done: append([]string{dir.Settings.Name}, slices.Sorted(maps.Keys(done))...), Failed: failed}
 	s.events.Add(slog.LevelInfo, "zero", "counters reset: %s%s", cmp.Or(key, "all"), s.unconfirmed(out.Done))
 	return out, nil

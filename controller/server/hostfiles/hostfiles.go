@@ -98,7 +98,7 @@ func (s *Sharer) differences() []api.Difference {
 
 // outsiders returns the directors that are leaving, or belong to another cluster.
 func (s *Sharer) outsiders() []string {
-	return slices.Concat(s.director.Foreign(), s.director.Leaving())
+	return slices.Concat(s.director.Membership.Foreign(), s.director.Membership.Leaving())
 }
 
 // AddTo adds the problems in the files that each director keeps itself.
@@ -122,11 +122,11 @@ func (s *Sharer) AddTo(c *api.Cluster) {
 // SourceSummaries returns what the other directors announce about reports, with nil for those that announce nothing or are down.
 func (s *Sharer) SourceSummaries() map[string]sourcereport.Summary {
 	out := make(map[string]sourcereport.Summary)
-	for _, name := range s.director.Directors() {
+	for _, name := range s.director.Membership.Directors() {
 		out[name] = nil
 	}
 	maps.Insert(out, sourcereport.Record.Alive(s.director.Node, s.outsiders()...))
-	for _, name := range append(s.director.Leaving(), s.director.Settings.Name) {
+	for _, name := range append(s.director.Membership.Leaving(), s.director.Settings.Name) {
 		delete(out, name)
 	}
 	return out

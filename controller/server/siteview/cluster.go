@@ -75,7 +75,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 	out.Members = membersOf(d.Node.Members(), o, s.start)
 	out.ID = d.Election.Membership().Identity.Cluster().String()
 	s.addAnnouncements(out.Members)
-	leaving, voters, modules := d.Leaving(), d.Voters(), d.MissingModules()
+	leaving, voters, modules := d.Membership.Leaving(), d.Membership.Voters(), d.Standings.MissingModules()
 	active := make(map[string]string) // by group: the director that announced that it is active
 	for i := range out.Members {
 		x := &out.Members[i]
@@ -102,7 +102,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 		g := groupOf(&st, o, role.Why, since, lease.Now())
 		g.Active = cmp.Or(g.Active, active[name])
 		g.Moving = !o.Standalone && isMoving(&st, len(f.Spec.VIPs), lease.Now())
-		g.Successors = d.Ranking(name, g.Active)
+		g.Successors = d.Standings.Ranking(name, g.Active)
 		if !g.Eligible {
 			g.Code = d.Eligibility.IneligibleCode(name)
 		}
@@ -111,7 +111,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 				g.VIPs = append(g.VIPs, v.Prefix.Addr().String())
 			}
 		}
-		if some, why := d.Successors(name, g.Active); !some {
+		if some, why := d.Membership.Successors(name, g.Active); !some {
 			g.Cost = 0
 			if g.Active != "" && len(g.VIPs) > 0 && len(why) > 0 && !awaitsPromotion(out.Members, name) {
 				out.Problems = append(out.Problems, problem.Remark.Newf(
@@ -145,7 +145,7 @@ func awaitsPromotion(members []api.Member, group string) bool {
 
 // addVerdictInputs adds the parts of the cluster's state that only the verdict needs.
 func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *spec.Spec) {
-	c.Directors, c.Unfenced, c.Distributed = s.director.Directors(), s.o.Unfenced, len(inForce.Distribution.Listeners) > 0
+	c.Directors, c.Unfenced, c.Distributed = s.director.Membership.Directors(), s.o.Unfenced, len(inForce.Distribution.Listeners) > 0
 	for i := range inForce.VIPs {
 		if v := &inForce.VIPs[i]; v.Announce == spec.ByBGP {
 			c.BGPVIPs = append(c.BGPVIPs, v.Prefix.Addr().String())
@@ -160,13 +160,13 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 		}
 		c.Withheld[vip.String()] = why
 	}
-	c.Trackers = s.director.Trackers()
+	c.Trackers = s.director.Standings.Trackers()
 	if s.o.Notifications != nil {
 		c.Notify, c.Hooks = s.o.Notifications.Sinks(), s.hooks()
 	}
 	c.Incidents = s.Incidents()
 	c.UsedPorts = clientwatch.UsedPorts(s.director.Node)
-	c.Reported, c.MaintenancePersists = s.reported(), s.director.MaintenancePersists()
+	c.Reported, c.MaintenancePersists = s.reported(), s.director.Maintenance.Persists()
 	for i := range c.Members {
 		c.Problems = append(c.Problems, problemsOf(&c.Members[i], c.Reported)...)
 	}
@@ -221,7 +221,7 @@ func membersOf(nodes []cluster.Member, o *clusterconf.Options, start time.Time) 
 
 // addAnnouncements adds their records to the members, which then share slices and maps with all other readers.
 func (s *Reader) addAnnouncements(members []api.Member) {
-	node, foreign := s.director.Node, s.director.Foreign()
+	node, foreign := s.director.Node, s.director.Membership.Foreign()
 	byName := make(map[string]*api.Member, len(members))
 	for i := range members {
 		byName[members[i].Name] = &members[i]

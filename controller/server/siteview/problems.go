@@ -89,7 +89,7 @@ func (s *Reader) hooks() (out []admin.Hook) {
 
 // reported returns the problems of all live nodes, except for directors that are leaving or belong to another cluster.
 func (s *Reader) reported() (out []gossip.Reported) {
-	excluded := slices.Concat(s.director.Foreign(), s.director.Leaving())
+	excluded := slices.Concat(s.director.Membership.Foreign(), s.director.Membership.Leaving())
 	for _, r := range s.director.Node.Records() {
 		if r.Node == s.director.Settings.Name || !slices.Contains(excluded, r.Node) {
 			out = append(out, gossip.ProblemsIn(&r)...)

@@ -130,7 +130,7 @@ func (s *Reader) newView(ctx context.Context, list lister, peers PeerSet) (*view
 	}
 	v.base, v.full = s.Specifications()
 	if peers != NoPeers {
-		v.tables, out.Missing = AskTables[tableCounters](ctx, s, peers.of(s.director.Peers(), v), TableRequest{Op: "list"})
+		v.tables, out.Missing = AskTables[tableCounters](ctx, s, peers.of(s.director.Membership.Peers(), v), TableRequest{Op: "list"})
 	}
 	v.local = newServiceCursor(table, s.o.Health.LastChecksOf)
 	if unlisted == nil {

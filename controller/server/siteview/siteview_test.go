@@ -34,10 +34,15 @@ func standalone(t *testing.T, text string, table ...ipvs.ServiceEntry) *Reader {
 		t.Fatal(err)
 	}
 	checks, ev := health.New(health.Options{Log: log}), events.NewLog(log)
-	d, err := director.New(director.Options{File: file, Path: path, DataDir: dir, Health: checks, Announce: func(...netip.Addr) {},
-		Event: ev.Director, Log: log, Registry: prometheus.NewRegistry(), Offline: true,
+	k := kerneltest.New("lo", "eth0")
+	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: dir, Kernel: k, Event: ev.Director, Log: log,
+		Registry: prometheus.NewRegistry()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := director.New(c, director.Options{Health: checks, Announce: func(...netip.Addr) {}, Offline: true,
 		Table:      func(context.Context) ([]ipvs.ServiceEntry, error) { return slices.Clone(table), nil },
-		Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}})
+		Controller: controller.Options{Kernel: k}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,8 +26,12 @@ func TestNewKeysNeedAllDirectors(t *testing.T) {
 		var st *store.Store
 		var err error
 		gossiptest.JoinWith(t, new(clustertest.Network), "d1", cluster.Director, func(n *cluster.Node) { // d.Node accepts no more handlers
-			st, err = store.Open(store.Options{Settings: d.Settings, Node: n, Peers: d.Peers, File: &spec.File{Replicated: true},
-				DataDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+			o := store.Options{Settings: d.Settings, Node: n, Peers: d.Peers, File: &spec.File{Replicated: true}, DataDir: t.TempDir(),
+				Log: slog.New(slog.DiscardHandler)}
+			o.Logs, err = store.OpenLogs(o.File, "", o.DataDir, nil)
+			if err == nil {
+				st, err = store.Open(o)
+			}
 		})
 		if err != nil {
 			t.Fatal(err)

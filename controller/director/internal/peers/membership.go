@@ -26,10 +26,8 @@ type Membership struct {
 // Membership returns the current view.
 func (p *Peers) Membership() *Membership {
 	m := &Membership{Running: make(map[string][]string), newest: make(map[string][]string)}
-	if p.election != nil {
-		own := p.election.Membership()
-		m.cluster, m.inForce = own.Identity.Cluster(), own.Voters()
-	}
+	own := p.election.Membership()
+	m.cluster, m.inForce = own.Identity.Cluster(), own.Voters()
 	named := slices.Concat(m.inForce, p.o.Names(), p.newestVoters(), []string{p.o.Name})
 	var others []string // nodes of other clusters
 	for r, v := range gossip.VotersRecord.All(p.node) {

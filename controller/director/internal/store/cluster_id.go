@@ -16,19 +16,16 @@ import (
 // even if its list of voters is lost or its name changes, and cannot bring the specification into another one.
 const clusterFile = "cluster"
 
-// StoredIdentity returns the cluster of the stored specification; the zero value if it is unknown.
-func (s *Store) StoredIdentity() election.Identity {
-	if s.dir == "" {
-		return election.Identity{}
-	}
-	text, err := os.ReadFile(filepath.Join(s.dir, clusterFile))
+// readCluster returns the cluster of the specification that is stored in dir; 0 if it is unknown.
+func readCluster(dir string, event eventFunc) (id election.ClusterID) {
+	text, err := os.ReadFile(filepath.Join(dir, clusterFile))
 	if err == nil {
-		err = s.cluster.UnmarshalText([]byte(strings.TrimSpace(string(text))))
+		err = id.UnmarshalText([]byte(strings.TrimSpace(string(text))))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.o.Event(slog.LevelWarn, "failed to read from which cluster the specification comes: %v", err)
+		event(slog.LevelWarn, "failed to read from which cluster the specification comes: %v", err)
 	}
-	return election.Identity{ID: s.cluster, Final: s.cluster != 0}
+	return id
 }
 
 // storeIdentity records the cluster of the stored specification once it is known. After a failure, the next call tries again.

@@ -15,10 +15,10 @@ import (
 const copyTimeout = 3 * time.Second
 
 // CopiedTo reports whether a director has every acknowledged change that this one has, also of sources.
-func (f *Follower) CopiedTo(x *gossip.Director) bool {
-	here := f.store.Source()
+func (s *Store) CopiedTo(x *gossip.Director) bool {
+	here := s.Source()
 	return (hasVersion(x.Spec.Version, here.Acked) || hasVersion(x.Spec.Version, here.Version)) &&
-		hasSources(x.Sources, f.store.sources.Versions())
+		hasSources(x.Sources, s.sources.Versions())
 }
 
 // hasVersion reports whether an announced version is at least the wanted one. "" precedes all versions.
@@ -41,7 +41,7 @@ func (f *Follower) AwaitCopies(ctx context.Context) {
 	timeout := time.After(copyTimeout)
 	for {
 		others := f.o.Peers.Others()
-		maps.DeleteFunc(others, func(_ string, x gossip.Director) bool { return x.Spec.Error != "" || f.CopiedTo(&x) })
+		maps.DeleteFunc(others, func(_ string, x gossip.Director) bool { return x.Spec.Error != "" || f.store.CopiedTo(&x) })
 		if len(others) == 0 {
 			return
 		}

@@ -31,27 +31,22 @@ const (
 	replicatedDir = "spec"
 )
 
-// openEdits reads the edits that were made before the start. Without edits, the director serves the specification in its file.
-func (s *Store) openEdits(dir string) {
-	fail := func(err error) {
-		s.rep, s.edits, s.unstored = nil, nil, err.Error()
-		s.o.Event(slog.LevelError, "edits of the specification are not available, the file %s is in effect: %v", s.o.Path, err)
-	}
-	dir = filepath.Join(dir, editsDir)
-	s.edits = &fileEdits{path: filepath.Join(dir, "file.yaml")}
-	text, err := os.ReadFile(s.edits.path)
+// readEdits reads to which content of the file at path the edits in dir were made. Without edits, the director serves the specification in
+// its file.
+func readEdits(dir, path string, event eventFunc) *fileEdits {
+	edits := &fileEdits{path: filepath.Join(dir, "file.yaml")}
+	text, err := os.ReadFile(edits.path)
 	if err == nil {
 		var f *spec.File
-		if f, err = spec.ParseSpec(s.edits.path, text); err == nil {
-			s.edits.base = &f.Spec
+		f, err = spec.ParseSpec(edits.path, text)
+		if err == nil {
+			edits.base = &f.Spec
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.o.Event(slog.LevelError, "edits of the specification are lost, the file %s is in effect: %v", s.o.Path, err)
+		event(slog.LevelError, "edits of the specification are lost, the file %s is in effect: %v", path, err)
 	}
-	if err := s.open(dir); err != nil {
-		fail(err)
-	}
+	return edits
 }
 
 // adoptEdits applies the file, together with the edits that do not conflict with its changes.

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -30,16 +28,12 @@ type FollowerOptions struct {
 
 	Group string // whose active director orders changes
 	// Role returns the role of this director for Group. changed is closed when it may have changed.
-	Role          func() (now election.RoleChange, changed <-chan struct{})
-	ActiveEpoch   func(group string) uint64 // 0 unless this director is active
-	AwaitRole     func(ctx context.Context, group string, want election.Role) error
-	WhyStandby    func(*election.Status) string
-	AcquireGroups func(context.Context) error // makes this director, which serves its seed, active for all groups
+	Role        func() (now election.RoleChange, changed <-chan struct{})
+	ActiveEpoch func(group string) uint64 // 0 unless this director is active
+	WhyStandby  func(*election.Status) string
 
-	Submit     func(context.Context, admin.Change) error // makes a change through the active director
-	EmptyPools func(*spec.Spec) map[string]string        // pools without members, with explanations
-	Replaced   func(context.Context)                     // called when a new specification has come into force or could not be applied
-	Changed    func()                                    // called when there are changes to announce
+	EmptyPools func(*spec.Spec) map[string]string // pools without members, with explanations
+	Changed    func()                             // called when there are changes to announce
 }
 
 // Follower applies the changes that arrive in a [Store], fetches those that it has missed, and reports its versions to the election.

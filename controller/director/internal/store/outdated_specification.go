@@ -55,7 +55,7 @@ func (f *Follower) resumeOlder(ctx context.Context) {
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, SettleTimeout)
 		defer cancel()
-		if f.o.Election.Promote(ctx, group, true) != nil || f.o.AwaitRole(ctx, group, election.Active) != nil {
+		if f.o.Election.Promote(ctx, group, true) != nil || !f.awaitActive(ctx) {
 			return // another director was faster, or the next call retries
 		}
 		now, _ := f.o.Role()
@@ -78,4 +78,19 @@ func (f *Follower) setOutdated(why string) {
 		f.o.Event(slog.LevelError, "%s", why)
 	}
 	f.o.Changed()
+}
+
+// awaitActive waits until this director is active with a majority, and reports whether it is.
+func (f *Follower) awaitActive(ctx context.Context) bool {
+	for {
+		now, changed := f.o.Role()
+		if now.Role == election.Active && !now.Alone {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }

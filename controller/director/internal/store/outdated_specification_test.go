@@ -49,7 +49,7 @@ func TestResumeOlder(t *testing.T) {
 						time.Sleep(100 * time.Millisecond)
 					}
 				}
-				k := soleVoter(t, s)
+				k := s.o.Election
 				go s.keepAcknowledged(t.Context())
 				if err := errors.Join(k.SetVersions(t.Context(), election.Version(one.Version()), election.Version{Epoch: 3, Index: 2}),
 					k.SetEligible(t.Context(), "default", true, "")); err != nil {

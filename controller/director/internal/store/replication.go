@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -21,8 +20,9 @@ const (
 	firstCatchUp = 300 * time.Millisecond
 )
 
-// Run applies the stored specification, and catches up with new directors, until ctx ends.
-func (f *Follower) Run(ctx context.Context) {
+// Run applies the stored specification, and catches up with new directors, until ctx ends. It calls replaced when a new specification has
+// come into force or could not be applied.
+func (f *Follower) Run(ctx context.Context, replaced func(context.Context)) {
 	if f.store.rep == nil {
 		return
 	}
@@ -42,7 +42,7 @@ func (f *Follower) Run(ctx context.Context) {
 		case <-f.store.sources.updated:
 			f.store.sources.adopt()
 			if f.store.sources.unapplied.Swap(false) {
-				f.o.Replaced(ctx)
+				replaced(ctx)
 			} else {
 				f.o.Changed() // such as the acknowledged version
 			}
@@ -54,7 +54,7 @@ func (f *Follower) Run(ctx context.Context) {
 			close(f.store.stored)
 			f.store.stored = make(chan struct{})
 			f.store.mu.Unlock()
-			f.o.Replaced(ctx) // first, so that a lease for which this version qualifies does not cover the VIPs of an older one
+			replaced(ctx) // first, so that a lease for which this version qualifies does not cover the VIPs of an older one
 		}
 	}
 }
@@ -90,15 +90,9 @@ func (f *Follower) ReportVersions(ctx context.Context) {
 	l := f.store.rep.Log()
 	head, _ := l.Head()
 	// These calls only fail when the election has ended.
-	_ = f.reportAcked(ctx, l.Acked())
+	_ = f.store.reportAcked(ctx, l.Acked())
 	_ = f.o.Election.SetStoredChange(ctx, election.Version(head.Version), election.Version(head.Change))
 	_ = f.o.Election.SetUsedEpoch(ctx, f.store.Epoch())
-}
-
-// reportAcked passes an acknowledged version to the election, with the change that it restates.
-func (f *Follower) reportAcked(ctx context.Context, v replica.Version) error {
-	e, _ := f.store.rep.Log().Get(v) // which is zero if this director lacks v
-	return f.o.Election.SetRestated(ctx, election.Version(v), election.Version(e.Change))
 }
 
 // catchUp compares the specification with directors that are new, did not respond before, or have a newer one.
@@ -159,40 +153,6 @@ func (f *Follower) followAcknowledged(ctx context.Context) {
 	}
 }
 
-var errSuperseded = errors.New("this director is no longer the active one")
-
-// Confirm implements Confirm of [replica.Options].
-func (f *Follower) Confirm(ctx context.Context, v replica.Version) error {
-	_, changed := f.o.Role()
-	if err := f.ConfirmRole(ctx, v); err != nil || leaseless(f.o.Settings) { // without leases, no voter could confirm it
-		return err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go func() {
-		select {
-		case <-changed:
-			cancel(errSuperseded)
-		case <-ctx.Done():
-		}
-	}()
-	return cmp.Or(f.reportAcked(ctx, v), f.o.Election.Confirm(ctx, f.o.Group, election.Version(v)), f.ConfirmRole(ctx, v))
-}
-
-// ConfirmRole is like Confirm, but does not involve the voters.
-func (f *Follower) ConfirmRole(_ context.Context, v replica.Version) error {
-	if !f.orders(v.Epoch) || !f.o.Election.Leased(f.o.Group) {
-		return errSuperseded
-	}
-	return nil
-}
-
-// orders reports whether this director may acknowledge the changes of an epoch. Without leases, that includes earlier epochs.
-func (f *Follower) orders(epoch uint64) bool {
-	now, _ := f.o.Role()
-	return now.Role == election.Active && !now.Alone && (now.Epoch == epoch || leaseless(f.o.Settings) && epoch < now.Epoch)
-}
-
 // AbandonLost allows this director, which was forced to become active, to order changes on top of its own version, even if it lacks
 // acknowledged ones.
 func (f *Follower) AbandonLost(_ context.Context, r election.RoleChange) {
@@ -229,7 +189,7 @@ func (f *Follower) keepAcknowledged(ctx context.Context) {
 			_ = f.store.rep.Restated(replica.Version(st.Acked), replica.Version(st.Change))
 		}
 		attempt, cancel := context.WithTimeout(ctx, limit)
-		if res, err := f.store.rep.Activate(attempt, epoch); err != nil && first && ctx.Err() == nil && f.orders(epoch) {
+		if res, err := f.store.rep.Activate(attempt, epoch); err != nil && first && ctx.Err() == nil && f.store.orders(epoch) {
 			f.o.Event(slog.LevelWarn, "the latest change (%v) is not confirmed in the new epoch yet: %v", res.Version, err)
 		}
 		cancel()

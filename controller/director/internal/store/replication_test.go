@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,24 +21,70 @@ import (
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
-	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// replicating returns the follower of a director of two, d1 and d2, with its node.
+// testRole is the role of a director, which it gets from its election.
+type testRole struct {
+	mu      sync.Mutex // guards what follows
+	now     election.RoleChange
+	changed chan struct{}
+}
+
+func (r *testRole) get() (election.RoleChange, <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.now, r.changed
+}
+
+func (r *testRole) activeEpoch(string) uint64 {
+	if now, _ := r.get(); now.Role == election.Active {
+		return now.Epoch
+	}
+	return 0
+}
+
+func (r *testRole) Role(now election.RoleChange) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.changed)
+	r.now, r.changed = now, make(chan struct{})
+}
+
+func (*testRole) Extended(string, time.Duration) {}
+func (*testRole) Event(election.Event)           {}
+func (*testRole) Late(time.Duration)             {}
+
+// replicating returns the follower of a director of two, d1 and d2, with its node. It runs an election in which it is the only voter.
 func replicating(t *testing.T, net *clustertest.Network, name string, seeds ...string) (s *Follower, n *cluster.Node) {
 	t.Helper()
 	o := &clusterconf.Options{Name: name, Groups: []string{"default"},
 		Voters: []clusterconf.Voter{{Name: "d1", Director: true}, {Name: "d2", Director: true}}}
+	log, event := slog.New(slog.DiscardHandler), func(slog.Level, string, ...any) {}
+	file, dir, start := &spec.File{Cluster: o, Replicated: true, Unknown: true}, t.TempDir(), time.Now()
+	logs, err := OpenLogs(file, "d.yaml", dir, event)
+	if err != nil {
+		t.Fatal(err)
+	}
+	k, err := lease.New(lease.Options{
+		Config: election.Config{Self: name, Candidate: true, Voters: []string{name}, Groups: o.Groups, Lease: clusterconf.DefaultLease,
+			Incarnation: 1, Epoch: 8},
+		Now:  func() time.Duration { return time.Hour + time.Since(start) },
+		Send: func(string, []byte) {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	role := &testRole{now: election.RoleChange{Role: election.Standby}, changed: make(chan struct{})}
+	runtest.Start(t, func(ctx context.Context) error { return k.RunWith(ctx, role) })
 	n, _ = gossiptest.JoinWith(t, net, name, cluster.Director, func(n *cluster.Node) {
-		log, others, event := slog.New(slog.DiscardHandler), peers.New(n, o), func(slog.Level, string, ...any) {}
-		st, err := Open(Options{Settings: o, Node: n, Peers: others, File: &spec.File{Cluster: o, Replicated: true, Unknown: true},
-			Path: "d.yaml", DataDir: t.TempDir(), Log: log, Event: event,
-			Confirm: func(ctx context.Context, v replica.Version) error { return s.Confirm(ctx, v) }})
+		others := peers.New(n, o, k)
+		st, err := Open(Options{Settings: o, Node: n, Election: k, Peers: others, Logs: logs, File: file, Path: "d.yaml", DataDir: dir,
+			Log: log, Event: event, Group: "default", Role: role.get})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s = NewFollower(st, FollowerOptions{Settings: o, Node: n, Peers: others, Log: log, Event: event, Group: "default",
-			Changed: func() {}, EmptyPools: func(*spec.Spec) map[string]string { return nil }})
+		s = NewFollower(st, FollowerOptions{Settings: o, Node: n, Election: k, Peers: others, Log: log, Event: event, Group: "default",
+			Role: role.get, ActiveEpoch: role.activeEpoch, Changed: func() {}, EmptyPools: func(*spec.Spec) map[string]string { return nil }})
 	}, seeds...)
 	return s, n
 }
@@ -74,44 +120,6 @@ func TestCatchUpAfterPause(t *testing.T) {
 			t.Errorf("d2 has version %v, want %v", got, e.Version)
 		}
 	})
-}
-
-// soleVoter runs the election of a director that is the only voter.
-func soleVoter(t *testing.T, s *Follower) *lease.Keeper {
-	t.Helper()
-	var role atomic.Pointer[election.RoleChange]
-	role.Store(&election.RoleChange{Role: election.Standby})
-	changed := make(chan struct{}, 1)
-	s.o.Role = func() (election.RoleChange, <-chan struct{}) { return *role.Load(), nil }
-	s.o.ActiveEpoch = func(string) uint64 {
-		if r := role.Load(); r.Role == election.Active {
-			return r.Epoch
-		}
-		return 0
-	}
-	s.o.AwaitRole = func(ctx context.Context, _ string, want election.Role) error {
-		for role.Load().Role != want {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		return nil
-	}
-	start := time.Now()
-	k, err := lease.New(lease.Options{
-		Config: election.Config{Self: "d1", Candidate: true, Voters: []string{"d1"}, Groups: s.o.Settings.Groups,
-			Lease: clusterconf.DefaultLease, Incarnation: 1, Epoch: 8},
-		Now:  func() time.Duration { return time.Hour + time.Since(start) },
-		Send: func(string, []byte) {}, Role: func(r election.RoleChange) { role.Store(&r); wakeup.Signal(changed) },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.o.Election = k
-	runtest.Start(t, k.Run)
-	return k
 }
 
 // A specification is parsed only once, even if it is acknowledged after it was stored: with thousands of services, parsing takes seconds.

@@ -93,7 +93,7 @@ func (s *Store) openSeed(dataDir string) {
 		d.content = head.Content // with its comments
 	}
 	d.inherited.Store(len(left) > 0)
-	_ = s.adopt() // open has reported any error
+	_ = s.adopt() // replicate has reported any error
 }
 
 // read reads the seed, and records the newest replicated change at the first start in a cluster.
@@ -135,12 +135,19 @@ func (s *Store) retireSeed() {
 	s.o.Event(slog.LevelWarn, "%s", why)
 }
 
+// Planter has the steps by which a seed becomes the specification of a cluster.
+type Planter struct {
+	AcquireGroups func(context.Context) error               // makes this director, which serves its seed, active for all groups
+	Submit        func(context.Context, admin.Change) error // makes a change through the active director
+	Replaced      func(context.Context)                     // applies the specification that has replaced the seed
+}
+
 // PlantSeed makes the seed the specification of the cluster, and returns once that or another one is acknowledged.
-func (f *Follower) PlantSeed(ctx context.Context) {
+func (f *Follower) PlantSeed(ctx context.Context, p Planter) {
 	if f.store.seed == nil {
 		return
 	}
-	for updated := f.store.NextUpdate(); !f.seedReplaced(ctx); updated = f.store.NextUpdate() {
+	for updated := f.store.NextUpdate(); !f.seedReplaced(ctx, p); updated = f.store.NextUpdate() {
 		select {
 		case <-ctx.Done():
 			return
@@ -150,19 +157,19 @@ func (f *Follower) PlantSeed(ctx context.Context) {
 	}
 	if f.store.seed.inherited.Swap(false) {
 		_ = f.store.adopt() // run has reported any error
-		f.o.Replaced(ctx)
+		p.Replaced(ctx)
 	}
 	f.store.retireSeed()
 }
 
 // seedReplaced submits the seed if its base is the newest change, and reports whether the cluster's specification has replaced it.
-func (f *Follower) seedReplaced(ctx context.Context) bool {
+func (f *Follower) seedReplaced(ctx context.Context, p Planter) bool {
 	l := f.store.Log()
 	if head, _ := l.Head(); head.Change != f.store.seed.base {
 		_, adopted := f.store.Current()
 		return adopted.Change == head.Change && l.Outcome(head.Change) == replica.Committed
 	}
-	err := f.submitSeed(ctx)
+	err := f.submitSeed(ctx, p)
 	if err != nil {
 		f.o.Log.Debug("the specification of the standalone director is not replicated yet", "error", err)
 	}
@@ -171,15 +178,15 @@ func (f *Follower) seedReplaced(ctx context.Context) bool {
 }
 
 // submitSeed tries to replicate the seed. A director that serves it first acquires the leases, so that its VIPs do not move.
-func (f *Follower) submitSeed(ctx context.Context) error {
+func (f *Follower) submitSeed(ctx context.Context, p Planter) error {
 	if _, _, err := f.leader(ctx); err != nil {
 		return err
 	}
 	if f.store.seed.serving() {
-		if err := f.o.AcquireGroups(ctx); err != nil {
+		if err := p.AcquireGroups(ctx); err != nil {
 			return err
 		}
 	}
-	return f.o.Submit(ctx, admin.Change{Content: string(f.store.seed.content), IfVersion: f.store.seed.base.String(), Force: true,
+	return p.Submit(ctx, admin.Change{Content: string(f.store.seed.content), IfVersion: f.store.seed.base.String(), Force: true,
 		AllowOutage: true, Who: "drover-director", What: "served by " + f.o.Settings.Name + " as a standalone director"})
 }

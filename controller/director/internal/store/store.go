@@ -7,13 +7,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/controller/history"
@@ -24,7 +24,9 @@ import (
 type Options struct {
 	Settings *clusterconf.Options
 	Node     *cluster.Node
+	Election *lease.Keeper
 	Peers    *peers.Peers
+	Logs     Logs       // from [OpenLogs]
 	File     *spec.File // of this director, at its start
 	Path     string     // of that file
 	DataDir  string
@@ -33,8 +35,10 @@ type Options struct {
 
 	// VIPsOnHost returns the VIPs of a file that are on their interfaces.
 	VIPsOnHost func(*spec.File) ([]spec.VIP, error)
-	// Confirm and ConfirmSource are [Follower.Confirm] and [Follower.ConfirmRole]. [Open] does not call them.
-	Confirm, ConfirmSource func(context.Context, replica.Version) error
+
+	Group string // whose active director orders changes
+	// Role returns the role of this director for Group. changed is closed when it may have changed.
+	Role func() (now election.RoleChange, changed <-chan struct{})
 }
 
 // Store has the stored versions of the specification, and the one in force.
@@ -65,41 +69,33 @@ type Store struct {
 	replacedSeedBy replica.Version
 }
 
-// Open reads the replicated specification, or the edits of a standalone director. Without either, the file is in force.
+// Open puts the newest stored specification into force, and serves it to the other directors. Without logs, the file is in force.
 func Open(o Options) (*Store, error) {
-	s := &Store{o: o, own: o.File, inForce: o.File, stored: make(chan struct{}), source: gossip.Spec{Source: o.Path, Hash: o.File.Spec.Hash()}}
-	s.sources = &Sources{o: o, specification: s.Written, epoch: func() uint64 { return s.rep.Log().Epoch() },
+	s := &Store{o: o, edits: o.Logs.edits, dir: o.Logs.dir, cluster: o.Logs.cluster, unstored: o.Logs.unstored, own: o.File, inForce: o.File,
+		stored: make(chan struct{}), source: gossip.Spec{Source: o.Path, Hash: o.File.Spec.Hash()}}
+	s.sources = &Sources{o: o, specification: s.Written, epoch: func() uint64 { return s.rep.Log().Epoch() }, confirm: s.confirmRole,
 		updated: make(chan struct{}, 1), logs: make(map[string]*SourceLog), problems: make(map[string]string)}
-	endLeaving(o.DataDir, o.File)
-	switch {
-	case o.File.Replicated:
+	if o.Logs.log == nil {
+		return s, nil
+	}
+	if o.File.Replicated {
 		s.source = gossip.Spec{Source: "replicated"} // without a hash, it is not mistaken for a specification without VIPs
-		s.dir = filepath.Join(o.DataDir, replicatedDir)
-		if err := s.open(s.dir); err != nil {
-			return nil, err
-		}
+	}
+	if err := s.replicate(o.Logs.log); err != nil {
+		return nil, err
+	}
+	if o.File.Replicated {
 		s.openSeed(o.DataDir)
-	case o.Settings.Standalone && o.DataDir != "":
-		s.openEdits(o.DataDir)
 	}
-	if s.rep != nil {
-		s.sources.open(o.DataDir)
-	}
+	s.sources.open(o.DataDir, o.Logs.sources)
 	return s, nil
 }
 
-// open reads the specification stored in a directory, and starts to serve requests of the other directors.
-func (s *Store) open(dir string) error {
-	store, err := replica.Open(dir)
-	if err != nil {
-		return fmt.Errorf("failed to read the replicated specification: %w", err)
-	}
+// replicate applies the log of the specification, and starts to serve requests of the other directors.
+func (s *Store) replicate(store *replica.Store) (err error) {
 	s.close = store.Close
-	for _, damage := range store.Damaged() {
-		s.o.Event(slog.LevelError, "a stored specification is damaged and was set aside: %v", damage)
-	}
 	s.rep, err = replica.New(replica.Options{Node: s.o.Settings.Name, Store: store, Peers: peers.Replicas{Peers: s.o.Peers},
-		Confirm:   s.o.Confirm,
+		Confirm:   s.confirm,
 		Leaseless: leaseless(s.o.Settings), Routine: history.IsDrain, Logger: s.o.Log.With("component", "replica")})
 	if err != nil {
 		return err

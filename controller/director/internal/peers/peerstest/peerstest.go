@@ -49,7 +49,7 @@ func Run(t *testing.T, f func(*testing.T, *Pair)) {
 		go func() { _ = k.Run(t.Context()) }()
 		o := &clusterconf.Options{Name: "d1", Groups: []string{"default"}, Sync: clusterconf.Sync{Enabled: true},
 			Voters: []clusterconf.Voter{{Name: "d1", Director: true}, {Name: "d2", Director: true}, {Name: "w"}}}
-		others := peers.New(d1, o)
+		others := peers.New(d1, o, k)
 		f(t, &Pair{Settings: o, Node: d1, Peers: others, Election: k, Leave: leave, Announce: func(x gossip.Director) {
 			t.Helper()
 			b, err := json.Marshal(x)

@@ -55,10 +55,11 @@ services:
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &Director{Settings: f.Cluster, Roles: newRoles(rolesOptions{o: f.Cluster})}
-	useFile(t, d, f)
+	c := clusterOf(f.Cluster, nil, nil)
+	useFile(t, c, f)
+	d := withRoles(c)
 	for service, want := range map[string]string{"web": "green", "dns": "blue", "marked": "blue", "elsewhere": "blue", "gone": "blue"} {
-		if got := d.groupOf(service); got != want {
+		if got := d.Spokesman.groupOf(service); got != want {
 			t.Errorf("%s: %s, want %s", service, got, want)
 		}
 	}

@@ -3,10 +3,29 @@ package director
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/director/internal/crosscheck"
+	"github.com/drover-lb/drover/controller/director/internal/peers"
+	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
+
+// Standings ranks the directors for each group: by their trackers, checks, kernel modules, specifications and connections.
+type Standings struct {
+	o           *clusterconf.Options
+	node        *cluster.Node
+	peers       *peers.Peers
+	store       *store.Store
+	roles       *roleTable
+	eligibility *Eligibility
+	crossCheck  *crosscheck.Checker
+	controller  *controller.Controller
+
+	modules atomic.Value // the last result of missingModules, stored by [Director.followTrackers]
+}
 
 // candidate is a live director that is eligible for a group.
 type candidate struct {
@@ -34,19 +53,19 @@ func (c candidate) compare(o candidate) int {
 }
 
 // candidates returns the directors other than except that can serve a group, the best successor first.
-func (d *Director) candidates(group, except string) (out []candidate) {
-	m, trackers, holder := d.peers.Membership(), d.peers.Trackers(), d.peers.Alive()[except]
-	trackers[d.Settings.Name] = d.ownTrackers()
-	for r, x := range d.peers.Announcements {
+func (s *Standings) candidates(group, except string) (out []candidate) {
+	m, trackers, holder := s.peers.Membership(), s.peers.Trackers(), s.peers.Alive()[except]
+	trackers[s.o.Name] = s.ownTrackers()
+	for r, x := range s.peers.Announcements {
 		if _, unfit := x.Unfit[group]; unfit || r.State != cluster.Alive || r.Node == except {
 			continue
 		}
-		t, fewer := trackers[r.Node], d.Settings.Sync.Enabled && !KnowsConnections(x.Conns, holder.Conns)
-		c := candidate{leaving: m.Leaving(r.Node) || m.Excluded(r.Node), outdated: !d.follower.CopiedTo(x), incomplete: fewer,
+		t, fewer := trackers[r.Node], s.o.Sync.Enabled && !KnowsConnections(x.Conns, holder.Conns)
+		c := candidate{leaving: m.Leaving(r.Node) || m.Excluded(r.Node), outdated: !s.store.CopiedTo(x), incomplete: fewer,
 			standing: standing{name: r.Node, penalty: t.Penalty(group), priority: cmp.Or(t.Priority, clusterconf.DefaultPriority),
 				preempts: t.Preempts, active: slices.Contains(x.Active, group)}}
 		if table := x.TableReport(); table != nil {
-			member, _ := d.Node.Member(r.Node) // a restarted director is alive before its first report arrives
+			member, _ := s.node.Member(r.Node) // a restarted director is alive before its first report arrives
 			c.blocked, c.incomplete = len(table.SilentHolders) > 0, !table.Complete || r.Version.Epoch < member.Start
 		}
 		c.behind = c.incomplete && fewer
@@ -57,14 +76,14 @@ func (d *Director) candidates(group, except string) (out []candidate) {
 }
 
 // Ranking returns the directors that could take a group from the active one. A planned handover chooses the first.
-func (d *Director) Ranking(group, active string) (names []string) {
-	for _, c := range d.candidates(group, active) {
+func (s *Standings) Ranking(group, active string) (names []string) {
+	for _, c := range s.candidates(group, active) {
 		names = append(names, c.name)
 	}
 	return names
 }
 
 // successor returns the director to which this one should hand a group; "" if none is known.
-func (d *Director) successor(group string) string {
-	return cmp.Or(d.Ranking(group, d.Settings.Name)...)
+func (s *Standings) successor(group string) string {
+	return cmp.Or(s.Ranking(group, s.o.Name)...)
 }
