@@ -66,7 +66,6 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports,
 			tcfilter.ShortcutIngress, tcfilter.ShortcutEgress)
 	}
-	server.TuneCollector()
 	gossip.NotesDir = c.String("data-dir")
 	return server.Run(ctx, server.Options{Process: p, StateDir: c.String("state-dir"), DataDir: c.String("data-dir")})
 }

@@ -244,7 +244,8 @@ func scaleDirector(name string) error {
 	}
 	reg := prometheus.NewRegistry()
 	ev := events.NewLog(log)
-	engine := health.New(health.Options{Prober: &probe.Prober{}, Log: log, Event: ev.Health})
+	engine := health.New(health.Options{Prober: &probe.Prober{}, Log: log,
+		Event: func(e health.Event) { ev.Health(e, func(string, string) (expected, known bool) { return false, true }) }})
 	k := scaleKernel{kerneltest.New("lo")}
 	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: filepath.Join(dir, name), Kernel: k,
 		Event: ev.Director, Log: log, Registry: reg})

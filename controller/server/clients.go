@@ -9,6 +9,7 @@ import (
 func (d *wiring) newClientMonitor(k hostKernel) *clientwatch.Monitor {
 	m := clientwatch.New(clientwatch.Options{
 		Node:        d.director.Node,
+		Served:      d.director.Served,
 		Health:      d.health,
 		Status:      d.director.Controller.BriefStatus,
 		Timeouts:    k.Timeouts,
@@ -18,8 +19,6 @@ func (d *wiring) newClientMonitor(k hostKernel) *clientwatch.Monitor {
 		Clustered:   !d.director.Settings.Standalone,
 		Log:         d.Log.With("component", "clients"),
 	})
-	f, _ := d.director.Specification.InForce()
-	m.SetSpec(new(d.director.Members.With(&f.Spec)))
 	d.registry.MustRegister(m)
 	return m
 }

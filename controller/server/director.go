@@ -47,7 +47,7 @@ type Options struct {
 // Run runs a director until ctx ends, in the network namespace of the process. If the file is invalid at the start,
 // it returns an [*process.ConfigError] and does not change the kernel.
 func Run(ctx context.Context, opts Options) error {
-	log := opts.Log
+	log, garbage := opts.Log, newCollector()
 	read := process.SignatureOf(opts.Config)
 	file, err := configcheck.LoadWith(&opts.loader, opts.Config)
 	if err != nil {
@@ -70,7 +70,8 @@ func Run(ctx context.Context, opts Options) error {
 		return err
 	}
 	defer k.Close()
-	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log), shortcut: fastPath}
+	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log), shortcut: fastPath,
+		collector: garbage}
 	d.events.Restore(opts.DataDir)
 	d.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	d.announcer, err = newAnnouncer(log)
@@ -111,9 +112,10 @@ func Run(ctx context.Context, opts Options) error {
 	if err != nil {
 		return err
 	}
+	d.planned = siteview.NewPlannedWork(c.Node, c.Served)
 	d.health = health.New(health.Options{Prober: guardedProber{prober, c.Own}, Direct: func() bool { return prober.NAT.Open() != nil },
 		Marks: file.Director.CheckMark, Log: log.With("component", "health"),
-		Event: d.events.Health, Poller: newPoller(prober, log), Routed: nexthop.Routed})
+		Event: func(e health.Event) { d.events.Health(e, d.planned.ExpectsDown) }, Poller: newPoller(prober, log), Routed: nexthop.Routed})
 	o.Controller, err = d.controllerOptions(k)
 	if err != nil {
 		return err
@@ -137,6 +139,8 @@ type wiring struct {
 	notifications *events.Notifications
 	health        *health.Engine
 	filters       filters
+	collector     *collector
+	planned       *siteview.PlannedWork
 	shortcut      *shortcut.Shortcut // nil without IPVS
 	server        *apiserver.Server
 	watcher       *siteview.Watcher
@@ -173,12 +177,6 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 // join creates the director and adds it to its cluster. guard describes how the lease is enforced.
 func (d *wiring) join(c *director.Cluster, o director.Options, k hostKernel, guard string) error {
 	o.Health, o.Announce, o.Waiting = d.health, d.announcer.AnnounceNow, d.Notifier.Waiting
-	// The director calls these functions only once it runs.
-	o.Replaced = func(s *spec.Spec) {
-		d.server.View.SetSpec(s)
-		allowSourceGarbage(s)
-		d.clients.SetSpec(s)
-	}
 	var err error
 	if d.director, err = director.New(c, o); err != nil {
 		return err
@@ -194,7 +192,7 @@ func (d *wiring) join(c *director.Cluster, o director.Options, k hostKernel, gua
 func (d *wiring) addAPI(o *director.Options, k hostKernel, guard string) {
 	dir := d.director
 	files, keys := hostfiles.New(dir, d.health.ProbeLoad, d.events, d.Log), newTickets(dir, d.events, d.Log)
-	view := siteview.New(siteview.Options{Director: dir, Health: d.health,
+	view := siteview.New(siteview.Options{Director: dir, Served: dir.Served, Planned: d.planned, Health: d.health,
 		Notifications: d.notifications, Clients: d.clients, Files: files, Tickets: keys, Fencing: guard, Pager: d.pager,
 		Unfenced: o.Fence == nil && !dir.Settings.Standalone, Faults: func() []problem.Problem { return problem.Logged(d.Log) }})
 	changes := rollout.New(rollout.Options{Node: dir.Node, Specification: dir.Specification, Verdict: view.Verdict, Services: view.Services,
@@ -236,6 +234,7 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 	helpers.Go(func() error { d.server.Timeouts.Run(rest); return nil })
 	helpers.Go(func() error { d.filters.keepRunning(rest, d.director.Node, d.Log); return nil })
 	helpers.Go(func() error { d.runShortcut(rest); return nil })
+	helpers.Go(func() error { d.collector.follow(rest, d.director.Served); return nil })
 	helpers.Go(func() error { d.pager.Run(rest); return nil })
 	helpers.Go(func() error { d.watcher.Run(groupCtx); return nil })
 	helpers.Go(func() error { d.server.Rollout.Run(groupCtx); return nil })

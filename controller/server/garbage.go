@@ -1,9 +1,11 @@
 package server
 
 import (
+	"context"
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/served"
 	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
@@ -13,20 +15,38 @@ const (
 	maxHeapFloor   = 48 << 20
 )
 
-// heapFloor is [process.Garbage.Floor]. Like the collector, it belongs to the process.
-var heapFloor atomic.Uint64
+// collector tunes the garbage collector of the process.
+type collector struct {
+	floor atomic.Uint64 // see [process.Garbage]
+}
 
-// TuneCollector makes the collector run early if the heap is large, because the CPU is mostly idle. It must not run more often than
+// newCollector makes the collector run early if the heap is large, because the CPU is mostly idle. It must not run more often than
 // necessary: on a single CPU, each collection delays the election.
-func TuneCollector() { process.Garbage{Bytes: 4 << 20, Percent: 25, Floor: &heapFloor}.Allow() }
+func newCollector() *collector {
+	c := new(collector)
+	process.Garbage{Bytes: 4 << 20, Percent: 25, Floor: &c.floor}.Allow()
+	return c
+}
 
-// allowSourceGarbage raises the floor, so that collections do not delay a write of the sources in s.
-func allowSourceGarbage(s *spec.Spec) {
-	var bytes uint64
+// follow raises the floor, so that collections do not delay a write of the sources that are served, until ctx ends.
+func (c *collector) follow(ctx context.Context, feed *served.Feed) {
+	for {
+		v := feed.Load()
+		c.floor.Store(sourceGarbage(v.Spec))
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.Replaced():
+		}
+	}
+}
+
+// sourceGarbage returns how many bytes a write of the sources in s may need.
+func sourceGarbage(s *spec.Spec) (bytes uint64) {
 	for i := range s.Services {
 		if s.InSource(s.Services[i].Addr) {
 			bytes += heapPerService
 		}
 	}
-	heapFloor.Store(min(bytes, maxHeapFloor))
+	return min(bytes, maxHeapFloor)
 }

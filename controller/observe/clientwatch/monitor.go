@@ -19,9 +19,9 @@ import (
 	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/handshake"
+	"github.com/drover-lb/drover/controller/served"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/problem"
-	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -45,6 +45,7 @@ type Health interface {
 type Options struct {
 	Node   *cluster.Node
 	Health Health
+	Served *served.Feed
 	// Status returns at least the VIPs of the controller.
 	Status func(context.Context) (*controller.Status, error)
 	// Timeouts returns the timeouts of IPVS.
@@ -62,9 +63,7 @@ type Options struct {
 // Monitor watches handshakes, sends echoes, and reports the problems that follow from them.
 type Monitor struct {
 	o        Options
-	spec     atomic.Pointer[spec.Spec]
 	snapshot atomic.Pointer[snapshot]
-	changed  chan struct{} // signals a new specification
 
 	// Only the goroutine of Run uses the following fields.
 
@@ -110,18 +109,10 @@ type snapshot struct {
 
 // New returns a monitor that has no sockets before it runs.
 func New(o Options) *Monitor {
-	m := &Monitor{o: o, ledger: newLedger(), ejections: make(ejections), adopted: make(map[string]cluster.Version),
-		changed: make(chan struct{}, 1)}
+	m := &Monitor{o: o, ledger: newLedger(), ejections: make(ejections), adopted: make(map[string]cluster.Version)}
 	m.paths.ledger = m.ledger
-	m.spec.Store(m.ledger.index.spec)
 	m.snapshot.Store(new(snapshot))
 	return m
-}
-
-// SetSpec sets the specification, including the members of pools. It does not block.
-func (m *Monitor) SetSpec(s *spec.Spec) {
-	m.spec.Store(s)
-	wakeup.Signal(m.changed)
 }
 
 // Silent returns the real servers with masquerading whose replies do not reach clients.
@@ -130,12 +121,14 @@ func (m *Monitor) Silent() []directorstatus.Problem { return m.snapshot.Load().s
 // Run observes until ctx ends, and then withdraws its reports.
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.close()
+	watched := m.o.Served.Load()
 	m.Watch()
 	for next := time.After(0); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.changed:
+		case <-watched.Replaced():
+			watched = m.o.Served.Load()
 			m.Watch()
 		case <-next:
 			m.step(ctx)
@@ -163,7 +156,7 @@ func (m *Monitor) step(ctx context.Context) {
 		m.outcomes = m.watcher.Scan(now, m.outcomes[:0])
 	}
 	current := m.updateVIPs(ctx, now)
-	if s := m.spec.Load(); s != m.ledger.index.spec {
+	if s := m.o.Served.Load().Spec; s != m.ledger.index.spec {
 		m.ledger.setIndex(newIndex(s))
 	}
 	s := m.site()
@@ -304,7 +297,7 @@ func (m *Monitor) trustGateways(s *site) {
 // can vote. Others may only call it before [Monitor.Run].
 func (m *Monitor) Watch() {
 	vips := make(map[netip.Addr]bool)
-	for _, v := range m.spec.Load().VIPs {
+	for _, v := range m.o.Served.Load().Spec.VIPs {
 		vips[v.Prefix.Addr()] = true
 	}
 	if m.watcher == nil && len(vips) > 0 && (m.unwatched == nil || m.round%knownRounds == 0) {

@@ -14,16 +14,13 @@ import (
 // that server. It must not block.
 type ExpectsDown func(service, server string) (expected, known bool)
 
-// SetExpectsDown makes events about real servers that are down on purpose no warnings. Call it before the health checks run.
-func (t *Notifications) SetExpectsDown(f ExpectsDown) { t.log.expectsDown = f }
-
 // excuse reports whether an event is about a real server that is down on purpose, and keeps it for [Log.WarnOverdue].
-func (e *Log) excuse(h *health.Event) (expected bool) {
+func (e *Log) excuse(h *health.Event, expectsDown ExpectsDown) (expected bool) {
 	if h.Weight || h.State == "" {
 		return false
 	}
-	if h.Bad && e.expectsDown != nil {
-		expected, _ = e.expectsDown(h.Service, h.Server)
+	if h.Bad {
+		expected, _ = expectsDown(h.Service, h.Server)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -44,13 +41,13 @@ type excused struct {
 // WarnOverdue adds the warnings for real servers that are still down although their planned work has ended. A server has until the second
 // call to pass its checks, since a deployment may undrain it as soon as it has started. It reports whether that call is due. Only one
 // goroutine may call it.
-func (e *Log) WarnOverdue() (pending bool) {
+func (e *Log) WarnOverdue(expectsDown ExpectsDown) (pending bool) {
 	e.mu.Lock()
 	list := slices.Collect(maps.Values(e.excused))
 	e.mu.Unlock()
 	for _, x := range list {
 		h := &x.event
-		expected, known := e.expectsDown(h.Service, h.Server)
+		expected, known := expectsDown(h.Service, h.Server)
 		confirmed := x.overdue
 		x.overdue = !expected
 		if expected || (known && !confirmed) {

@@ -25,8 +25,6 @@ type Log struct {
 	repeats repeats
 	// notify receives each event that is worth a notification with its number, in order, and must not block. It is set before the first event.
 	notify func(uint64, notify.Event)
-	// expectsDown is nil if no work is planned. It is set before the first event about a real server.
-	expectsDown ExpectsDown
 
 	journal  *journal // nil if events are not saved; used only by Save after Restore
 	stored   *routes.EventLog
@@ -118,14 +116,14 @@ func (e *Log) Drained(d controller.DrainEvent) {
 }
 
 // Health adds an event for a change of a real server's health or weight. The first result after the start
-// sends no notification if the server is up.
-func (e *Log) Health(h health.Event) {
+// sends no notification if the server is up. A server that is down on purpose causes no warning.
+func (e *Log) Health(h health.Event, expectsDown ExpectsDown) {
 	kind := notifyconf.Health
 	if h.Weight {
 		kind = notifyconf.Weights
 	}
 	send := h.Bad || !h.First
-	if e.excuse(&h) {
+	if e.excuse(&h, expectsDown) {
 		h.Bad = false
 	}
 	e.putServer(kind, h.String(), h, send)

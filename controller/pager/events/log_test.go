@@ -64,7 +64,7 @@ func TestServerInManyServicesIsLoggedBriefly(t *testing.T) {
 				e, events := NewLog(slog.New(slog.NewTextHandler(&logged, nil))), 0
 				for state := range strings.FieldsSeq(c.states) {
 					for i := range c.services {
-						e.Health(health.Event{Service: fmt.Sprint("s", i), Server: "n1", State: state, Text: "is " + state, Bad: state == "down"})
+						e.Health(health.Event{Service: fmt.Sprint("s", i), Server: "n1", State: state, Text: "is " + state, Bad: state == "down"}, unplanned)
 						events++
 					}
 				}
@@ -111,8 +111,8 @@ func TestWaitForEvents(t *testing.T) {
 // Weight changes caused by load have their own event kind.
 func TestEventsOfWeights(t *testing.T) {
 	e := NewLog(slog.New(slog.DiscardHandler))
-	e.Health(health.Event{Service: "web", Server: "web1", Text: "adaptive weight, 50% of the configured one", Weight: true})
-	e.Health(health.Event{Service: "web", Server: "web1", State: "down", Text: "is down: x", Bad: true})
+	e.Health(health.Event{Service: "web", Server: "web1", Text: "adaptive weight, 50% of the configured one", Weight: true}, unplanned)
+	e.Health(health.Event{Service: "web", Server: "web1", State: "down", Text: "is down: x", Bad: true}, unplanned)
 	got := ""
 	for _, x := range e.After(t.Context(), 0) {
 		got += x.Kind + " " + x.Level + " " + x.Text + "; "
@@ -133,16 +133,16 @@ func TestServerThatIsDownOnPurposeWarnsOnceItIsOverdue(t *testing.T) {
 		{"removed", false, false, "info"},
 	} {
 		log, drained := NewLog(slog.New(slog.DiscardHandler)), true
-		log.expectsDown = func(string, string) (bool, bool) { return drained, c.listed }
-		log.Health(health.Event{Service: "web", Server: "web1", State: "down", Bad: true})
-		log.WarnOverdue()
+		planned := func(string, string) (bool, bool) { return drained, c.listed }
+		log.Health(health.Event{Service: "web", Server: "web1", State: "down", Bad: true}, planned)
+		log.WarnOverdue(planned)
 		drained = false
-		log.WarnOverdue()
+		log.WarnOverdue(planned)
 		if c.recovers {
-			log.Health(health.Event{Service: "web", Server: "web1", State: "up"})
+			log.Health(health.Event{Service: "web", Server: "web1", State: "up"}, planned)
 		}
-		log.WarnOverdue()
-		log.WarnOverdue()
+		log.WarnOverdue(planned)
+		log.WarnOverdue(planned)
 		var levels []string
 		for _, e := range log.All() {
 			levels = append(levels, e.Level)
@@ -152,3 +152,6 @@ func TestServerThatIsDownOnPurposeWarnsOnceItIsOverdue(t *testing.T) {
 		}
 	}
 }
+
+// unplanned is the [ExpectsDown] of a site without planned work.
+func unplanned(string, string) (expected, known bool) { return false, true }

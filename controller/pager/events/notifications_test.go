@@ -37,8 +37,8 @@ func TestSeenByAll(t *testing.T) {
 			got = append(got, e.Kind)
 		}
 	}
-	ev.Health(health.Event{Service: "web", Server: "web1", Bad: true})
-	ev.Health(health.Event{Service: "web", Server: "web1", Weight: true})
+	ev.Health(health.Event{Service: "web", Server: "web1", Bad: true}, unplanned)
+	ev.Health(health.Event{Service: "web", Server: "web1", Weight: true}, unplanned)
 	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1"})
 	ev.Director(director.Event{Kind: notifyconf.Health, Server: "web1", Text: "x"})
 	ev.sinkProblem(slog.LevelError, "ops", "x")
@@ -82,9 +82,9 @@ func TestNotifications(t *testing.T) {
 	ev, sinks, got := newStandalone(t)
 	host, _ := os.Hostname()
 	host, _, _ = strings.Cut(host, ".")
-	ev.Health(health.Event{Service: "web", Server: "web1", State: "up", Text: "is up", First: true}) // not worth a notification
-	ev.Health(health.Event{Service: "web", Server: "web2", State: "down", Text: "is down: no answer", Bad: true, First: true})
-	ev.Health(health.Event{Service: "web", Text: "the sorry server answers", Bad: true})
+	ev.Health(health.Event{Service: "web", Server: "web1", State: "up", Text: "is up", First: true}, unplanned) // not worth a notification
+	ev.Health(health.Event{Service: "web", Server: "web2", State: "down", Text: "is down: no answer", Bad: true, First: true}, unplanned)
+	ev.Health(health.Event{Service: "web", Text: "the sorry server answers", Bad: true}, unplanned)
 	ev.Add(slog.LevelInfo, "zero", "counters reset") // not among the events of the sink
 	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1", State: "expired", Text: "web/web1: 3 connections left", Bad: true})
 	ev.Add(slog.LevelError, "reload", "line\nbreak")

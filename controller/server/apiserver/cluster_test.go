@@ -66,7 +66,6 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 		t.Fatal(err)
 	}
 	eventLog := events.NewLog(log)
-	checks := health.New(health.Options{Prober: loopbackProber{}, Log: log, Event: eventLog.Health})
 	notifications, err := events.NewNotifications(file, eventLog, notify.Options{Log: log, Registry: reg})
 	if err != nil {
 		t.Fatal(err)
@@ -80,13 +79,14 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if err != nil {
 		t.Fatal(err)
 	}
+	planned := siteview.NewPlannedWork(member.Node, member.Served)
+	checks := health.New(health.Options{Prober: loopbackProber{}, Log: log,
+		Event: func(e health.Event) { eventLog.Health(e, planned.ExpectsDown) }})
 	o := director.Options{Health: checks, Announce: announcer.AnnounceNow, Offline: true, Table: table.Services, Controller: controller.Options{Kernel: k}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
 		o.Announce = func(...netip.Addr) {}
 	}
-	var s *Server
-	o.Replaced = func(full *spec.Spec) { s.View.SetSpec(full) }
 	d, err := director.New(member, o)
 	if err == nil {
 		err = d.Node.Listen()
@@ -97,12 +97,13 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	files := hostfiles.New(d, checks.ProbeLoad, eventLog, log)
 	keys := keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Policy: file.Spec.TicketPolicy,
 		Active: func() (uint64, bool) { return 1, true }})
-	view := siteview.New(siteview.Options{Director: d, Health: checks, Notifications: notifications, Files: files,
+	view := siteview.New(siteview.Options{Director: d, Served: d.Served, Planned: planned,
+		Health: checks, Notifications: notifications, Files: files,
 		Tickets: keys, Unfenced: file.Cluster != nil})
-	s = New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
+	s := New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
 		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
-			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})})
+			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { eventLog.Add(level, "spec", "%s", text) }})})
 	s.Notifications.SetDirector(d)
 	return s
 }

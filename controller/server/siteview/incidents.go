@@ -20,7 +20,7 @@ import (
 // evaluateIncidents passes the problems of a survey to the pager, with those that only incidents have. It reports whether the next survey
 // may cause a message.
 func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Services, problems []problem.Problem, starting bool) (pending bool) {
-	full, node := s.planned.fullSpec(), s.director.Node
+	full, node := s.o.Planned.fullSpec(), s.director.Node
 	forgetAfter := cmp.Or(s.director.Specification.Own().Cluster, s.director.Settings).ForgetAfter
 	return s.o.Pager.Evaluate(&incident.Site{Time: work.Now, Starting: starting, Cluster: work.Cluster, Spec: full,
 		Problems: slices.Concat(problems, s.overdueReboots(full), work.Stops.Restarts(work.Now)), Services: services, Servers: work.Servers,
@@ -63,7 +63,7 @@ func (s *Reader) DeleteServer(name string, dryRun bool) (pools []string, found b
 		return nil, false
 	}
 	pools, found = s.o.Pager.DeleteServer(name, dryRun)
-	full := s.planned.fullSpec()
+	full := s.o.Planned.fullSpec()
 	for i := range full.Services {
 		if j := slices.Index(pools, full.Services[i].Name); j >= 0 {
 			pools[j] = full.Services[i].Pool

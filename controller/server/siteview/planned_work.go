@@ -1,7 +1,6 @@
 package siteview
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,36 +10,34 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
+	"github.com/drover-lb/drover/controller/served"
 )
 
 // membersAge limits how often the events of a mass failure read the members of the cluster.
 const membersAge = 100 * time.Millisecond
 
-// plannedWork knows the drains and the announced stops of a site.
-type plannedWork struct {
-	stops plannedwork.Stops
+// PlannedWork knows the drains and the announced stops of a site. It is safe for concurrent use.
+type PlannedWork struct {
+	node   *cluster.Node
+	served *served.Feed
+	stops  plannedwork.Stops
 
 	mu       sync.Mutex // guards what follows
-	spec     *spec.Spec // with the members of pools
-	services map[string]*spec.Service
+	indexed  *spec.Spec
+	services map[string]*spec.Service // of indexed, by name
 	observed time.Time
 }
 
-func (w *plannedWork) setSpec(full *spec.Spec) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.spec, w.services = full, nil
+// NewPlannedWork returns the planned work that a node and the specifications in a feed show.
+func NewPlannedWork(node *cluster.Node, feed *served.Feed) *PlannedWork {
+	return &PlannedWork{node: node, served: feed}
 }
 
 // fullSpec returns the specification with the members of pools. It must not be modified.
-func (w *plannedWork) fullSpec() *spec.Spec {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return cmp.Or(w.spec, new(spec.Spec))
-}
+func (w *PlannedWork) fullSpec() *spec.Spec { return w.served.Load().Spec }
 
 // observe reads which nodes have announced a stop.
-func (w *plannedWork) observe(node *cluster.Node, now time.Time) {
+func (w *PlannedWork) observe(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if now.Sub(w.observed) < membersAge {
@@ -48,13 +45,13 @@ func (w *plannedWork) observe(node *cluster.Node, now time.Time) {
 	}
 	w.observed = now
 	restarts := make(map[string]uint64)
-	for r, x := range gossip.RestartRecord.All(node) {
+	for r, x := range gossip.RestartRecord.All(w.node) {
 		if x.Begun {
 			restarts[r.Node] = x.Start
 		}
 	}
 	var nodes []plannedwork.Node
-	for _, m := range node.Members() {
+	for _, m := range w.node.Members() {
 		start, begun := restarts[m.Name]
 		nodes = append(nodes, plannedwork.Node{Member: m, Restarting: begun && start == m.Start})
 	}
@@ -62,13 +59,13 @@ func (w *plannedWork) observe(node *cluster.Node, now time.Time) {
 }
 
 // server returns a real server of a service; nil if there is none.
-func (w *plannedWork) server(service, name string) *spec.RealServer {
+func (w *PlannedWork) server(service, name string) *spec.RealServer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.services == nil && w.spec != nil {
-		w.services = make(map[string]*spec.Service, len(w.spec.Services))
-		for i := range w.spec.Services {
-			w.services[w.spec.Services[i].Name] = &w.spec.Services[i]
+	if full := w.fullSpec(); full != w.indexed {
+		w.indexed, w.services = full, make(map[string]*spec.Service, len(full.Services))
+		for i := range full.Services {
+			w.services[full.Services[i].Name] = &full.Services[i]
 		}
 	}
 	s := w.services[service]
@@ -81,15 +78,14 @@ func (w *plannedWork) server(service, name string) *spec.RealServer {
 	return nil
 }
 
-// expectsDown reports whether a real server is drained or on a host that has announced its stop. known is false if it has been removed.
-func (s *Reader) expectsDown(service, name string) (expected, known bool) {
-	w := &s.planned
+// ExpectsDown reports whether a real server is drained or on a host that has announced its stop. known is false if it has been removed.
+func (w *PlannedWork) ExpectsDown(service, name string) (expected, known bool) {
 	d, now := w.server(service, name), time.Now()
 	address := netip.Addr{}
 	if d != nil {
 		address = d.Addr
 	}
-	w.observe(s.director.Node, now)
+	w.observe(now)
 	if d != nil && d.Drain.On {
 		return !d.Drain.ByAgent || !w.stops.HasLostAgent(name, address, now), true
 	}

@@ -124,7 +124,8 @@ func TestThousandServersPageOnce(t *testing.T) {
 			var down []problem.Problem
 			for i := range 1000 {
 				name := fmt.Sprint("web", i)
-				s.log.Health(health.Event{Service: "web", Server: name, State: "down", Bad: true})
+				s.log.Health(health.Event{Service: "web", Server: name, State: "down", Bad: true},
+					func(string, string) (expected, known bool) { return false, true })
 				down = append(down, kind.New(problem.Details{Service: "web", Server: name, Text: name}))
 				if len(down)%perEvaluation == 0 {
 					s.run(2, down...)

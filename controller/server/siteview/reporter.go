@@ -33,12 +33,12 @@ func newReporter(site *Reader, log *events.Log) *reporter {
 // next one.
 func (r *reporter) report(site *verdict.Site, servers int, out plannedwork.Servers, services incident.Services) (pause time.Duration) {
 	v, c := new(verdict.Of(site)), site.Cluster
-	r.site.planned.observe(r.site.director.Node, site.Now)
-	work := plannedwork.Work{Stops: &r.site.planned.stops, Cluster: c, Servers: out, Now: site.Now}
+	r.site.o.Planned.observe(site.Now)
+	work := plannedwork.Work{Stops: &r.site.o.Planned.stops, Cluster: c, Servers: out, Now: site.Now}
 	if v.State == admin.Healthy && len(out) == 0 {
 		work.Stops.Settle()
 	}
-	overdue := r.events.WarnOverdue()
+	overdue := r.events.WarnOverdue(r.site.o.Planned.ExpectsDown)
 	for _, x := range r.moves.events(c, v, site.Now) {
 		r.events.Put(x, true)
 	}

@@ -279,7 +279,7 @@ func TestUpdateTimes(t *testing.T) {
 			t.Errorf("step %d: %v, want %v", i, m, want)
 		}
 		times.updateAt(step.s, at(i))
-		all := times.all()
+		all := times.times
 		got, known := all.of(key(cmp.Or(step.state, api.Out)))
 		if known != (step.state != "") || known && !got.Equal(at(step.since)) {
 			t.Errorf("step %d: %q since %v (%t), want %v", i, step.state, got, known, at(step.since))

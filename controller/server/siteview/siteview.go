@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
+	"github.com/drover-lb/drover/controller/served"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
@@ -27,6 +28,8 @@ const statusTimeout = 10 * time.Second
 // Options are the inputs of a [Reader].
 type Options struct {
 	Director      *director.Director
+	Served        *served.Feed
+	Planned       *PlannedWork
 	Health        *health.Engine
 	Notifications *events.Notifications // nil for none
 	Pager         *incident.Pager       // nil for none, unless a [Watcher] runs
@@ -46,23 +49,12 @@ type Reader struct {
 	stateTimes  stateTimes
 	rivals      rivalTimes
 	onsets      problem.Onsets
-	planned     plannedWork
 	newObserver func() ServiceObserver // nil for none; see [Reader.ShareSurveys]
 }
 
 // New returns a Reader, before the director runs.
 func New(o Options) *Reader {
-	s := &Reader{o: o, director: o.Director, start: time.Now()}
-	if o.Notifications != nil {
-		o.Notifications.SetExpectsDown(s.expectsDown)
-	}
-	return s
-}
-
-// SetSpec records a specification that is passed to the controller, with the members of its pools.
-func (s *Reader) SetSpec(full *spec.Spec) {
-	s.stateTimes.updateAt(full, time.Now())
-	s.planned.setSpec(full)
+	return &Reader{o: o, director: o.Director, start: time.Now(), stateTimes: stateTimes{last: o.Served.Load()}}
 }
 
 // Specifications returns the specification in force, as written and with the members of pools.

@@ -46,6 +46,7 @@ func standalone(t *testing.T, text string, table ...ipvs.ServiceEntry) *Reader {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Options{Director: d, Health: checks, Files: hostfiles.New(d, checks.ProbeLoad, ev, log),
+	return New(Options{Director: d, Served: c.Served, Planned: NewPlannedWork(c.Node, c.Served), Health: checks,
+		Files:   hostfiles.New(d, checks.ProbeLoad, ev, log),
 		Tickets: keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Active: func() (uint64, bool) { return 1, true }})})
 }

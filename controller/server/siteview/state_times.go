@@ -1,12 +1,14 @@
 package siteview
 
 import (
+	"context"
 	"maps"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/served"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/listdiff"
 	"github.com/drover-lb/drover/ipvs"
@@ -15,8 +17,9 @@ import (
 // stateTimes records when real servers entered their current states. It only has entries for the services that have changed since the
 // start.
 type stateTimes struct {
-	mu    sync.Mutex // guards the following fields
-	spec  *spec.Spec // the latest; nil before the first
+	mu    sync.Mutex      // guards the following fields
+	last  *served.Version // the latest that was processed
+	spec  *spec.Spec      // the latest that the director has passed to its controller while it runs; nil before the first
 	times serviceTimes
 }
 
@@ -91,9 +94,8 @@ func (t *serverTimes) change(was, next []spec.RealServer, pooled bool, now time.
 	return &out
 }
 
+// updateAt records the changes that a specification has made. The caller holds mu.
 func (a *stateTimes) updateAt(full *spec.Spec, now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	before := a.spec
 	a.spec = full
 	if before == nil {
@@ -128,9 +130,31 @@ func (a *stateTimes) updateAt(full *spec.Spec, now time.Time) {
 	a.times.changed = changed
 }
 
-// all returns the recorded times.
+// all returns the recorded times, up to the newest specification.
 func (a *stateTimes) all() serviceTimes {
+	times, _ := a.catchUp()
+	return times
+}
+
+// catchUp processes all new specifications. It returns the times, and a channel that is closed when there is another one.
+func (a *stateTimes) catchUp() (serviceTimes, <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.times
+	for v := a.last.Next(); v != nil; v = v.Next() {
+		a.last = v
+		a.updateAt(v.Spec, v.Time)
+	}
+	return a.times, a.last.Replaced()
+}
+
+// follow processes the specifications as they arrive, until ctx ends, so that the old ones do not stay in memory.
+func (a *stateTimes) follow(ctx context.Context) {
+	for {
+		_, replaced := a.catchUp()
+		select {
+		case <-ctx.Done():
+			return
+		case <-replaced:
+		}
+	}
 }

@@ -31,7 +31,7 @@ func TestStateTimesOfChangedServices(t *testing.T) {
 		now := time.Unix(int64(1000+step), 0)
 		got.updateAt(s, now)
 		want = updateTimes(want, s, now)
-		times := got.all()
+		times := got.times
 		for _, svc := range s.Services {
 			for j := range 3 {
 				k := serverState{svc.Key, server(j), api.Out}

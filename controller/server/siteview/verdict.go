@@ -99,6 +99,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer sharing.Wait()
 	sharing.Go(func() { w.site.shareProblems(ctx, w.log) })
 	sharing.Go(func() { hostwatch.Run(ctx, w.site.director.Node, w.log, w.site.doctorSubject) })
+	sharing.Go(func() { w.site.stateTimes.follow(ctx) })
 	r := newReporter(w.site, w.events)
 	schedule := surveySchedule{listings: w.site.director.Controller.Listings(), hurry: w.events.RoleChanged()}
 	for pause := verdictInterval; ; {
