@@ -248,7 +248,7 @@ func scaleDirector(name string) error {
 		Event: func(e health.Event) { ev.Health(e, func(string, string) (expected, known bool) { return false, true }) }})
 	k := scaleKernel{kerneltest.New("lo")}
 	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: filepath.Join(dir, name), Kernel: k,
-		Event: ev.Director, Log: log, Registry: reg})
+		Event: ev.Send, Log: log, Registry: reg})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/notify"
 )
 
 func TestCaughtUp(t *testing.T) {
@@ -67,7 +68,7 @@ func TestDelayPreemption(t *testing.T) {
 func TestPreemptionAwaitsTheFirstAnnouncement(t *testing.T) {
 	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
 		d.Settings.PreemptDelay = 0
-		d.connections.events = func(e Event) { t.Errorf("an event although no director is known to have connections: %+v", e) }
+		d.connections.events = func(e notify.Event) { t.Errorf("an event although no director is known to have connections: %+v", e) }
 		expect := func(when string, compared, want bool) {
 			t.Helper()
 			d.connections.delayPreemption(t.Context(), &gossip.Conns{}, compared)

@@ -7,15 +7,12 @@ import (
 	"github.com/drover-lb/drover/internal/notify"
 )
 
-// Event is a [notify.Event] without its source and time, which the recipient adds. Existing programs require a separate type.
-type Event notify.Event
-
 // events handles events. It may be called from any goroutine and does not block.
-type events func(Event)
+type events func(notify.Event)
 
 // add reports an event with a formatted text.
 func (e events) add(level slog.Level, kind, format string, args ...any) {
-	e(Event{Level: level, Kind: kind, Text: fmt.Sprintf(format, args...)})
+	e(notify.Event{Level: level, Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
 // of returns a function that reports events of one kind.

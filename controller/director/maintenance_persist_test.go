@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/notify"
 )
 
 func TestPersistentMaintenance(t *testing.T) {
 	dir := t.TempDir()
 	start := func() *Director {
-		stored := readMaintenance(new(clusterconf.Options), dir, func(Event) {})
+		stored := readMaintenance(new(clusterconf.Options), dir, func(notify.Event) {})
 		o := eligibilityWith(new(eventRecorder)).o
 		o.Maintenance = stored.persists.Load()
 		return &Director{Maintenance: &Maintenance{stored: stored}, Eligibility: newEligibility(o)}

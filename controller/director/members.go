@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/director/internal/poolmembers"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/notify"
 )
 
 // Members tracks the real servers that have joined pools automatically. Their agents announce them.
@@ -139,7 +140,7 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 			continue
 		}
 		for _, x := range m.repaired.unreported(r.Node, a.Repairs) {
-			m.events(Event{Level: slog.LevelWarn, Kind: notifyconf.Health, Server: r.Node, Text: fmt.Sprintf("%s: %s", r.Node, x.What)})
+			m.events(notify.Event{Level: slog.LevelWarn, Kind: notifyconf.Health, Server: r.Node, Text: fmt.Sprintf("%s: %s", r.Node, x.What)})
 		}
 		if a.Draining {
 			draining = append(draining, r.Node)

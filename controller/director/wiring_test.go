@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/internal/notify"
 )
 
 // With a lease, the arbiter would ignore the claims of unknown hosts. A standalone director has mode priority, but no peers.
@@ -33,7 +34,7 @@ func TestOnlyClustersInModePriorityHaveAnArbiter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := build(t, file, path, dir, func(Event) {})
+		d := build(t, file, path, dir, func(notify.Event) {})
 		if got := d.vips.arbiter != nil; got != tc.want {
 			t.Errorf("%s: has an arbiter: %t, want %t", tc.name, got, tc.want)
 		}
@@ -41,7 +42,7 @@ func TestOnlyClustersInModePriorityHaveAnArbiter(t *testing.T) {
 }
 
 // build returns a director on a fake kernel. It does not run.
-func build(t *testing.T, f *spec.File, path, dataDir string, event func(Event)) *Director {
+func build(t *testing.T, f *spec.File, path, dataDir string, event func(notify.Event)) *Director {
 	t.Helper()
 	k := kerneltest.New("lo")
 	c, err := OpenCluster(ClusterOptions{File: f, Path: path, DataDir: dataDir, Kernel: k, Event: event, Log: slog.New(slog.DiscardHandler),

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
+	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/controller/portmark"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/configcheck"
@@ -70,15 +71,11 @@ func Run(ctx context.Context, opts Options) error {
 		return err
 	}
 	defer k.Close()
-	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.NewLog(log), shortcut: fastPath,
+	d := &wiring{Options: opts, registry: prometheus.NewRegistry(), events: events.Open(log, opts.DataDir), shortcut: fastPath,
 		collector: garbage}
-	d.events.Restore(opts.DataDir)
 	d.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	d.announcer, err = newAnnouncer(log)
 	if err != nil {
-		return err
-	}
-	if d.notifications, err = events.NewNotifications(file, d.events, notify.Options{Log: log.With("component", "notify"), Registry: d.registry, Version: process.Version()}); err != nil {
 		return err
 	}
 	// After a failure, the kernel keeps its state for the next start.
@@ -108,7 +105,7 @@ func Run(ctx context.Context, opts Options) error {
 		}
 	}
 	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: d.Config, DataDir: d.DataDir, StateDir: d.StateDir, Kernel: k,
-		Event: d.events.Director, Log: log, Registry: d.registry})
+		Event: d.events.Send, Log: log, Registry: d.registry})
 	if err != nil {
 		return err
 	}
@@ -120,7 +117,7 @@ func Run(ctx context.Context, opts Options) error {
 	if err != nil {
 		return err
 	}
-	if err := d.join(c, o, k, fencing); err != nil {
+	if err := d.join(ctx, c, o, k, fencing); err != nil {
 		return err
 	}
 	if o.Fence == nil {
@@ -145,6 +142,7 @@ type wiring struct {
 	server        *apiserver.Server
 	watcher       *siteview.Watcher
 	pager         *incident.Pager
+	hooks         *rolehook.Runner
 	director      *director.Director
 	clients       *clientwatch.Monitor
 }
@@ -175,15 +173,21 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 }
 
 // join creates the director and adds it to its cluster. guard describes how the lease is enforced.
-func (d *wiring) join(c *director.Cluster, o director.Options, k hostKernel, guard string) error {
+func (d *wiring) join(ctx context.Context, c *director.Cluster, o director.Options, k hostKernel, guard string) error {
 	o.Health, o.Announce, o.Waiting = d.health, d.announcer.AnnounceNow, d.Notifier.Waiting
 	var err error
 	if d.director, err = director.New(c, o); err != nil {
 		return err
 	}
 	d.clients = d.newClientMonitor(k)
-	d.notifications.SetDirector(d.director)
-	d.pager = d.notifications.NewPager(d.Log)
+	d.notifications, err = events.NewNotifications(c.Own(), d.events, d.director.Spokesman,
+		notify.Options{Log: d.Log.With("component", "notify"), Registry: d.registry, Version: process.Version()})
+	if err != nil {
+		return err
+	}
+	d.pager = incident.New(incident.Options{Node: c.Node, Foreign: c.Membership.Foreign, Sinks: d.notifications, DataDir: d.DataDir,
+		Log: d.Log})
+	d.hooks = d.newRoleHooks(ctx)
 	d.addAPI(&o, k, guard)
 	return d.director.Node.Listen()
 }
@@ -193,7 +197,7 @@ func (d *wiring) addAPI(o *director.Options, k hostKernel, guard string) {
 	dir := d.director
 	files, keys := hostfiles.New(dir, d.health.ProbeLoad, d.events, d.Log), newTickets(dir, d.events, d.Log)
 	view := siteview.New(siteview.Options{Director: dir, Served: dir.Served, Planned: d.planned, Health: d.health,
-		Notifications: d.notifications, Clients: d.clients, Files: files, Tickets: keys, Fencing: guard, Pager: d.pager,
+		Notifications: d.notifications, Clients: d.clients, Files: files, Tickets: keys, Fencing: guard, Pager: d.pager, Hooks: d.hooks,
 		Unfenced: o.Fence == nil && !dir.Settings.Standalone, Faults: func() []problem.Problem { return problem.Logged(d.Log) }})
 	changes := rollout.New(rollout.Options{Node: dir.Node, Specification: dir.Specification, Verdict: view.Verdict, Services: view.Services,
 		Expand: dir.Members.With, Absent: dir.AbsentServers,
@@ -211,9 +215,7 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 	rest, stopRest := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRest()
 	var helpers errgroup.Group
-	hooks := d.newRoleHooks(ctx)
-	hooks.Set(file.RoleHooks)
-	d.notifications.SetHooks(hooks)
+	hooks := d.hooks
 	helpers.Go(func() error { hooks.Run(rest); return nil })
 	helpers.Go(func() error { d.events.Save(rest); return nil })
 	answers := d.server.Handler(d.registry)

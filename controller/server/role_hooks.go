@@ -14,6 +14,7 @@ import (
 func (d *wiring) newRoleHooks(ctx context.Context) *rolehook.Runner {
 	return rolehook.New(rolehook.Options{
 		Groups:   d.director.Settings.Groups,
+		Hooks:    d.director.Own().RoleHooks,
 		Await:    d.director.RoleWatch.Await,
 		Stopping: func() bool { return ctx.Err() != nil },
 		KeepsVIPs: func() bool {
@@ -21,7 +22,7 @@ func (d *wiring) newRoleHooks(ctx context.Context) *rolehook.Runner {
 		},
 		Environment: d.hookEnvironment(),
 		Report: func(level slog.Level, group, text string) {
-			d.events.Put(notify.Event{Level: level, Kind: notifyconf.RoleHook, Group: group, Text: text}, true)
+			d.events.Send(notify.Event{Level: level, Kind: notifyconf.RoleHook, Group: group, Text: text})
 		},
 	})
 }

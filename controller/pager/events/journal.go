@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -37,10 +38,11 @@ type journal struct {
 	appended int    // bytes since the file was replaced; negative if it must be replaced
 }
 
-// Restore reads the events of earlier processes from a data directory. Call it before the first event.
-func (e *Log) Restore(dataDir string) {
+// Open returns a log with the events that earlier processes have saved in a data directory; "" for none.
+func Open(log *slog.Logger, dataDir string) *Log {
+	e := NewLog(log)
 	if dataDir == "" {
-		return
+		return e
 	}
 	e.journal = &journal{path: filepath.Join(dataDir, journalFile), appended: -1}
 	text, err := textfile.ReadFile(e.journal.path, maxJournal)
@@ -55,17 +57,10 @@ func (e *Log) Restore(dataDir string) {
 		}
 	}
 	e.stored.Restore(list)
+	return e
 }
 
-// DataDir returns the directory of [Log.Restore]; "" if there is none.
-func (e *Log) DataDir() string {
-	if e.journal == nil {
-		return ""
-	}
-	return filepath.Dir(e.journal.path)
-}
-
-// Save writes events to the directory of [Log.Restore], until ctx ends. A stalled disk delays neither events nor the shutdown.
+// Save writes events to the directory of [Open], until ctx ends. A stalled disk delays neither events nor the shutdown.
 func (e *Log) Save(ctx context.Context) {
 	if e.journal == nil {
 		return

@@ -12,8 +12,7 @@ import (
 )
 
 func restored(dir string) *Log {
-	l := NewLog(slog.New(slog.DiscardHandler))
-	l.Restore(dir)
+	l := Open(slog.New(slog.DiscardHandler), dir)
 	return l
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -23,10 +22,9 @@ import (
 type Log struct {
 	log     *slog.Logger
 	repeats repeats
-	// notify receives each event that is worth a notification with its number, in order, and must not block. It is set before the first event.
-	notify func(uint64, notify.Event)
+	outbox  *wakeup.Queue[outgoing] // the events that are worth a notification, for [Notifications]
 
-	journal  *journal // nil if events are not saved; used only by Save after Restore
+	journal  *journal // nil if events are not saved; used only by Save
 	stored   *routes.EventLog
 	mu       sync.Mutex             // keeps notifications in the order of their events, and guards the maps
 	warnings map[string]time.Time   // see [Log.LastWarning]
@@ -35,10 +33,17 @@ type Log struct {
 	roles    chan struct{}          // capacity 1
 }
 
+// outgoing is an event with its number in the log.
+type outgoing struct {
+	notify.Event
+	seq uint64
+}
+
+// NewLog returns a log that does not save its events.
 func NewLog(log *slog.Logger) *Log {
 	return &Log{log: log, repeats: repeats{log: log, bursts: make(map[string]*burst)}, stored: routes.NewEventLog(),
 		warned: make(map[[2]string]bool), warnings: make(map[string]time.Time), roles: make(chan struct{}, 1),
-		excused: make(map[[2]string]*excused)}
+		excused: make(map[[2]string]*excused), outbox: wakeup.NewQueue[outgoing]()}
 }
 
 // Add stores and logs an event, and sends notifications.
@@ -46,7 +51,7 @@ func (e *Log) Add(level slog.Level, kind, format string, args ...any) {
 	e.Put(notify.Event{Level: level, Kind: kind, Text: fmt.Sprintf(format, args...)}, true)
 }
 
-// Put is like Add, for an event with affected objects. Notifications are sent only if send is set.
+// Put is like [Log.Send], but sends notifications only if send is set.
 func (e *Log) Put(x notify.Event, send bool) {
 	level := x.Level
 	if x.Kind == notifyconf.Health && x.Service != "" && x.State != "" && e.repeats.omits(&x) {
@@ -59,8 +64,8 @@ func (e *Log) Put(x notify.Event, send bool) {
 		Group: x.Group, Service: x.Service, Server: x.Server, State: x.State, Sink: x.Sink})
 	x.Time = entry.When
 	e.remember(&x)
-	if send && e.notify != nil {
-		e.notify(entry.Seq, x)
+	if send {
+		e.outbox.Put(outgoing{x, entry.Seq})
 	}
 }
 
@@ -137,8 +142,8 @@ func (e *Log) putServer(kind, text string, h health.Event, send bool) {
 	e.Put(notify.Event{Level: level, Kind: kind, Service: h.Service, Server: h.Server, State: h.State, Text: text}, send)
 }
 
-// Director adds an event of package director.
-func (e *Log) Director(x director.Event) { e.Put(notify.Event(x), true) }
+// Send is like Add, for an event with affected objects.
+func (e *Log) Send(x notify.Event) { e.Put(x, true) }
 
 // sinkProblem adds an event for a sink that loses events, or works again.
 func (e *Log) sinkProblem(level slog.Level, name, text string) {

@@ -14,32 +14,36 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/replica"
-	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/pager/incident"
-	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
+// Spokesman decides which director sends a notification; [director.Spokesman] implements it.
+type Spokesman interface {
+	// Active returns the groups for which this director is active. It does not block.
+	Active() []string
+	Speaks(ctx context.Context, service string, when time.Time, active []string) bool
+	ServedElsewhere(ctx context.Context, service string, when time.Time) (elsewhere, known bool)
+}
+
 // Notifications sends events to the sinks of this director. Every director sees the events of services and real servers; only the one that is
 // active for the group of the VIP reports them, so that each event is reported once.
 type Notifications struct {
 	notifier  *notify.Notifier
 	log       *Log
-	name      string // of this director
-	label     string // of the cluster; "" for a standalone director
-	start     int64  // in milliseconds since 1970; makes the IDs of each run unique
-	cluster   atomic.Pointer[director.Director]
-	hooks     atomic.Pointer[rolehook.Runner]
-	pager     atomic.Pointer[incident.Pager]
+	spokesman Spokesman
+	name      string        // of this director
+	label     string        // of the cluster; "" for a standalone director
+	start     int64         // in milliseconds since 1970; makes the IDs of each run unique
 	incidents atomic.Uint64 // counts their events
 }
 
-// NewNotifications sends the events of log to the sinks of a director's file. It is called before the first event.
-func NewNotifications(f *spec.File, log *Log, o notify.Options) (*Notifications, error) {
-	t := &Notifications{log: log, start: time.Now().UnixMilli()}
+// NewNotifications sends the events of log to the sinks of a director's file. That includes the events so far.
+func NewNotifications(f *spec.File, log *Log, spokesman Spokesman, o notify.Options) (*Notifications, error) {
+	t := &Notifications{log: log, spokesman: spokesman, start: time.Now().UnixMilli()}
 	if f.Cluster != nil {
 		t.name, t.label = f.Cluster.Name, f.Cluster.Label
 	} else {
@@ -47,51 +51,35 @@ func NewNotifications(f *spec.File, log *Log, o notify.Options) (*Notifications,
 		t.name, _, _ = strings.Cut(host, ".")
 	}
 	o.Tell, o.Outdated, o.Trouble = t.mustSend, t.outdated, log.sinkProblem
-	o.Accepted = t.accepted
+	o.Accepted = incident.Accepted
 	var err error
 	if t.notifier, err = notify.New(o); err != nil {
 		return nil, err
 	}
 	t.notifier.Set(f.Notify)
-	log.notify = t.add
 	return t, nil
 }
 
 // SetSinks replaces the sinks.
 func (t *Notifications) SetSinks(list []notifyconf.Sink) { t.notifier.Set(list) }
 
-// SetDirector sets the director that knows which groups of VIPs are active here. Until then all events are sent.
-func (t *Notifications) SetDirector(d *director.Director) { t.cluster.Store(d) }
-
-// SetHooks sets the runner of the role hooks.
-func (t *Notifications) SetHooks(r *rolehook.Runner) { t.hooks.Store(r) }
-
-// Hooks returns the state of the role hooks.
-func (t *Notifications) Hooks() []admin.Hook {
-	if r := t.hooks.Load(); r != nil {
-		return r.Status()
-	}
-	return nil
+// Run sends notifications until ctx ends. It then still tries to send those for the events so far.
+func (t *Notifications) Run(ctx context.Context) error {
+	sending, stop := context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		defer stop()
+		t.log.outbox.Forward(ctx.Done(), t.add)
+	}()
+	return t.notifier.Run(sending)
 }
 
-// Run sends notifications until ctx ends.
-func (t *Notifications) Run(ctx context.Context) error { return t.notifier.Run(ctx) }
-
-// add passes an event to the sinks. seq is its number in the log.
-func (t *Notifications) add(seq uint64, e notify.Event) {
-	e.ID, e.Director, e.Cluster = fmt.Sprintf("%s-%d-%d", t.name, t.start, seq), t.name, t.label
-	if d := t.cluster.Load(); d != nil {
-		e.Mark = d.Roles.Active()
+// add passes events to the sinks.
+func (t *Notifications) add(list ...outgoing) {
+	active := t.spokesman.Active()
+	for _, e := range list {
+		e.ID, e.Director, e.Cluster, e.Mark = fmt.Sprintf("%s-%d-%d", t.name, t.start, e.seq), t.name, t.label, active
+		t.notifier.Add(e.Event)
 	}
-	t.notifier.Add(e)
-}
-
-// NewPager returns the pager that sends incidents to these sinks. It is called once, after [Notifications.SetDirector].
-func (t *Notifications) NewPager(log *slog.Logger) *incident.Pager {
-	d := t.cluster.Load()
-	p := incident.New(incident.Options{Node: d.Node, Foreign: d.Membership.Foreign, Sinks: t, DataDir: t.log.DataDir(), Log: log})
-	t.pager.Store(p)
-	return p
 }
 
 // IncidentSinks implements [incident.Sinks].
@@ -110,35 +98,25 @@ func (t *Notifications) RetainIncidents(name string, keep func(*notify.Event) bo
 	t.notifier.Retain(name, func(e *notify.Event) bool { return e.Kind != notifyconf.Incident || keep(e) })
 }
 
-// accepted implements Accepted of [notify.Options].
-func (t *Notifications) accepted(name string, e *notify.Event) {
-	if e.Kind == notifyconf.Incident {
-		t.pager.Load().Accepted(name, e)
-	}
-}
-
 // outdated implements Outdated of [notify.Options]. A director that is cut off finds the whole site down, while its successor knows better.
 func (t *Notifications) outdated(ctx context.Context, e *notify.Event) (outdated, known bool) {
-	d := t.cluster.Load()
 	switch opened := incident.Doubtful(e); {
-	case d == nil:
 	case !opened.IsZero(): // the director of the first group sends all incidents
-		outdated, known = d.Spokesman.ServedElsewhere(ctx, "", opened)
-		return outdated && t.pager.Load().Retract(e), known
+		outdated, known = t.spokesman.ServedElsewhere(ctx, "", opened)
+		return outdated && incident.Retract(e), known
 	case e.Kind == notifyconf.Verdict, e.Kind == notifyconf.Health:
-		return d.Spokesman.ServedElsewhere(ctx, e.Service, e.Time)
+		return t.spokesman.ServedElsewhere(ctx, e.Service, e.Time)
 	}
 	return false, true
 }
 
 // mustSend implements Tell of [notify.Options].
 func (t *Notifications) mustSend(ctx context.Context, e *notify.Event) bool {
-	d := t.cluster.Load()
-	if d == nil || !seenByAll(e) {
+	if !seenByAll(e) {
 		return true
 	}
 	active, _ := e.Mark.([]string)
-	return d.Spokesman.Speaks(ctx, e.Service, e.Time, active)
+	return t.spokesman.Speaks(ctx, e.Service, e.Time, active)
 }
 
 // seenByAll reports whether all directors see an event, and not only this one.

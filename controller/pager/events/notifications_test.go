@@ -1,6 +1,7 @@
 package events
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"go/ast"
@@ -16,13 +17,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
@@ -31,23 +32,33 @@ import (
 
 func TestSeenByAll(t *testing.T) {
 	ev := NewLog(slog.New(slog.DiscardHandler))
-	var got []string
-	ev.notify = func(_ uint64, e notify.Event) {
-		if seenByAll(&e) {
-			got = append(got, e.Kind)
-		}
-	}
 	ev.Health(health.Event{Service: "web", Server: "web1", Bad: true}, unplanned)
 	ev.Health(health.Event{Service: "web", Server: "web1", Weight: true}, unplanned)
 	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1"})
-	ev.Director(director.Event{Kind: notifyconf.Health, Server: "web1", Text: "x"})
+	ev.Send(notify.Event{Kind: notifyconf.Health, Server: "web1", Text: "x"})
 	ev.sinkProblem(slog.LevelError, "ops", "x")
 	for _, kind := range []string{notifyconf.Role, notifyconf.Tracker, notifyconf.Conflict, notifyconf.Gossip, notifyconf.Spec, notifyconf.Late} {
 		ev.Add(slog.LevelInfo, kind, "x")
 	}
+	var got []string
+	for _, e := range ev.outbox.Take() {
+		if seenByAll(&e.Event) {
+			got = append(got, e.Kind)
+		}
+	}
 	if want := "health weights drain health gossip"; strings.Join(got, " ") != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
+}
+
+// onlyDirector is the [Spokesman] of a standalone director.
+type onlyDirector struct{}
+
+func (onlyDirector) Active() []string                                         { return []string{"default"} }
+func (onlyDirector) Speaks(context.Context, string, time.Time, []string) bool { return true }
+
+func (onlyDirector) ServedElsewhere(context.Context, string, time.Time) (elsewhere, known bool) {
+	return false, true
 }
 
 // newStandalone returns the events of a standalone director that sends them to a webhook.
@@ -67,7 +78,7 @@ func newStandalone(t *testing.T) (ev *Log, sinks *Notifications, got chan map[st
 		got <- e
 	}))
 	ev = NewLog(slog.New(slog.DiscardHandler))
-	sinks, err := NewNotifications(&spec.File{}, ev, notify.Options{})
+	sinks, err := NewNotifications(&spec.File{}, ev, onlyDirector{}, notify.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,4 +216,23 @@ func kindArgument(call *ast.CallExpr) ast.Expr {
 		}
 	}
 	return nil
+}
+
+// The log is built before the notifications, and parts that stop just before them add their last events.
+func TestEventsAreSentWhenNotificationsStop(t *testing.T) {
+	var received atomic.Int32
+	srv := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
+	defer srv.Close()
+	ev := NewLog(slog.New(slog.DiscardHandler))
+	ev.Add(slog.LevelInfo, notifyconf.Role, "active")
+	sink := notifyconf.Sink{Name: "ops", Events: []string{notifyconf.Role}, Timeout: time.Minute, Webhook: &notifyconf.Webhook{URL: srv.URL}}
+	sinks, err := NewNotifications(&spec.File{Notify: []notifyconf.Sink{sink}}, ev, onlyDirector{}, notify.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	if err := sinks.Run(stopped); err != nil || received.Load() != 1 {
+		t.Errorf("%d notifications, %v", received.Load(), err)
+	}
 }

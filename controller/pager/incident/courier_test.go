@@ -136,7 +136,7 @@ func TestViewOfADirectorThatWasCutOffDoesNotSpread(t *testing.T) {
 	s.isolated = nil
 	s.run(60)
 	s.expect()
-	if len(s.d2.queue) != 1 || Doubtful(&s.d2.queue[0]).IsZero() || len(s.d2.ledger.open()) > 0 {
+	if len(s.d2.queue) != 1 || !s.d2.queue[0].Mark.(incident).Tentative || len(s.d2.ledger.open()) > 0 {
 		t.Errorf("the queue has %+v, and %d incidents are open", s.d2.queue, len(s.d2.ledger.open()))
 	}
 }

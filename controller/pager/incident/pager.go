@@ -11,7 +11,6 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -39,7 +38,8 @@ type Pager struct {
 
 // New returns a pager with the stored incidents.
 func New(o Options) *Pager {
-	p := &Pager{o: o, store: newStore(o.DataDir, o.Log), changed: make(chan struct{}, 1), desk: newDesk(o.Node.Name(), o.Sinks)}
+	p := &Pager{o: o, store: newStore(o.DataDir, o.Log), changed: make(chan struct{}, 1)}
+	p.desk = newDesk(o.Node.Name(), markingSinks{o.Sinks, p})
 	p.desk.restore(p.store.load(), time.Now())
 	return p
 }
@@ -118,35 +118,6 @@ func (p *Pager) Evaluate(s *Site) (pending bool) {
 
 // Stall leaves the decisions to another director until the next call of [Pager.Evaluate].
 func (p *Pager) Stall() { p.update(func(d *desk) { d.stalled = true }) }
-
-// Accepted records that a sink has accepted an event.
-func (p *Pager) Accepted(sink string, e *notify.Event) {
-	if sent, ok := e.Mark.(incident); ok {
-		p.update(func(d *desk) { d.courier.accepted(sink, sent, time.Now()) })
-	}
-}
-
-// Doubtful returns when the incident of an event began, if its director may have been cut off from one that served; otherwise zero.
-func Doubtful(e *notify.Event) time.Time {
-	if sent, ok := e.Mark.(incident); ok && sent.Tentative {
-		return sent.Opened
-	}
-	return time.Time{}
-}
-
-// Retract forgets the incident of an event for which [Doubtful] has turned out to be right. It reports false if a sink has received that
-// incident meanwhile, and so needs its end.
-func (p *Pager) Retract(e *notify.Event) (retracted bool) {
-	p.update(func(d *desk) {
-		in := d.ledger.incidents[e.Key]
-		same := in != nil && in.Opened.Equal(Doubtful(e))
-		retracted = !same || in.Tentative || e.State != notify.Resolved
-		if same && in.Tentative {
-			delete(d.ledger.incidents, e.Key)
-		}
-	})
-	return retracted
-}
 
 // DeleteServer ends the incidents about a member of a pool that is gone. It returns its services and pools, and whether there are any
 // such incidents.

@@ -62,7 +62,7 @@ func TestPagersShareIncidentsAndDeliveries(t *testing.T) {
 		if took := time.Since(began); e.Key != "host/mx1" || took < relayDelay || took > 2*relayDelay {
 			t.Errorf("the standby has sent %+v after %s", e, took)
 		}
-		standby.Accepted("pager", &e)
+		Accepted("pager", &e)
 		s.left = []string{"mx1"}
 		evaluate(s, both)
 		if got := sender.Open(); len(got) != 1 || len(got[0].Delivered) != 1 || got[0].Awaits == "" {
@@ -95,9 +95,9 @@ func TestOnlyAnUndeliveredIncidentIsRetracted(t *testing.T) {
 			}
 			end := <-sent
 			if delivered {
-				p.Accepted("pager", &open)
+				Accepted("pager", &open)
 			}
-			if Doubtful(&end).IsZero() || end.State != notify.Resolved || p.Retract(&end) == delivered {
+			if Doubtful(&end).IsZero() || end.State != notify.Resolved || Retract(&end) == delivered {
 				t.Errorf("delivered %t: the end is %+v", delivered, end)
 			}
 			time.Sleep(2 * requeueDelay)
@@ -141,12 +141,12 @@ func TestRetract(t *testing.T) {
 		if c.known != nil {
 			p.desk.ledger.incidents["k"] = c.known
 		}
-		retracted := p.Retract(&notify.Event{Key: "k", State: c.state, Mark: doubtful})
+		retracted := Retract(&notify.Event{Key: "k", State: c.state, Mark: mark{doubtful, p}})
 		if kept := len(p.desk.ledger.incidents) > 0; retracted != c.retracted || kept != c.kept {
 			t.Errorf("%s: retracted is %t, and kept is %t", name, retracted, kept)
 		}
 	}
-	if got := Doubtful(&notify.Event{Mark: incident{Opened: opened}}); !got.IsZero() {
+	if got := Doubtful(&notify.Event{Mark: mark{incident: incident{Opened: opened}}}); !got.IsZero() {
 		t.Errorf("an ordinary incident is doubtful since %s", got)
 	}
 }

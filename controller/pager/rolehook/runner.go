@@ -22,6 +22,7 @@ import (
 // Options are the dependencies of a [Runner].
 type Options struct {
 	Groups []string
+	Hooks  []notifyconf.Hook // until [Runner.Set] replaces them
 	// Await is [director.RoleWatch.Await].
 	Await func(ctx context.Context, group string, accept func(director.RoleState) bool) (director.RoleState, bool)
 	// Stopping reports whether a graceful shutdown has begun.
@@ -46,9 +47,11 @@ type Runner struct {
 
 type workerID struct{ hook, group string }
 
-// New returns a runner without hooks.
+// New returns a runner that starts no hook before it runs.
 func New(o Options) *Runner {
-	return &Runner{o: o, replaced: make(chan struct{}, 1), workers: make(map[workerID]*worker)}
+	r := &Runner{o: o, replaced: make(chan struct{}, 1), workers: make(map[workerID]*worker)}
+	r.Set(o.Hooks)
+	return r
 }
 
 // Set replaces the hooks. A new or changed hook runs with the current role, once the program of its predecessor has ended.

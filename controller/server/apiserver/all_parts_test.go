@@ -10,8 +10,6 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/healthcheck/probe"
-	"github.com/drover-lb/drover/controller/pager/rolehook"
-	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 )
 
@@ -19,14 +17,6 @@ import (
 func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.Registry) *Server {
 	s := joinedWith(t, dir, text, log, reg, true)
 	reg.MustRegister(s.View.Collectors()...)
-	hooks := rolehook.New(rolehook.Options{
-		Groups: s.director.Settings.Groups, Await: s.director.RoleWatch.Await,
-		Stopping: func() bool { return t.Context().Err() != nil }, KeepsVIPs: func() bool { return false },
-		Report: func(level slog.Level, _, text string) { s.AddEvent(level, notifyconf.RoleHook, text) },
-	})
-	hooks.Set(s.director.Specification.Own().RoleHooks)
-	s.Notifications.SetHooks(hooks)
-	runtest.Start(t, hooks.Run)
 	runtest.Start(t, s.Health.Run)
 	runtest.Start(t, s.Notifications.Run)
 	runtest.Start(t, func(ctx context.Context) error {

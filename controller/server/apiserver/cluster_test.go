@@ -25,14 +25,17 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/pager/events"
+	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
 	"github.com/drover-lb/drover/controller/server/rollout"
 	"github.com/drover-lb/drover/controller/server/siteview"
 	"github.com/drover-lb/drover/controller/server/timeouts"
 	"github.com/drover-lb/drover/internal/conf/keyring"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
+	"github.com/drover-lb/drover/internal/testutil/runtest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -48,7 +51,7 @@ func joined(t *testing.T, dir, text string) *Server {
 	return joinedWith(t, dir, text, slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false)
 }
 
-// joinedWith is like joined. If checked is set, the controller uses the health checks, which the caller must run.
+// joinedWith is like joined. If checked is set, the controller uses the health checks, which the caller must run, and role hooks run.
 func joinedWith(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.Registry, checked bool) *Server {
 	t.Helper()
 	return joinedOn(t, dir, text, log, reg, checked, kerneltest.New("lo", "eth0"), &tableKernel{})
@@ -66,16 +69,12 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 		t.Fatal(err)
 	}
 	eventLog := events.NewLog(log)
-	notifications, err := events.NewNotifications(file, eventLog, notify.Options{Log: log, Registry: reg})
-	if err != nil {
-		t.Fatal(err)
-	}
 	announcer, err := arp.NewAnnouncer(arp.Options{Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	member, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Kernel: k,
-		Event: eventLog.Director, Log: log, Registry: reg})
+		Event: eventLog.Send, Log: log, Registry: reg})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,17 +93,28 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if err != nil {
 		t.Fatal(err)
 	}
+	notifications, err := events.NewNotifications(file, eventLog, d.Spokesman, notify.Options{Log: log, Registry: reg})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hooks := rolehook.New(rolehook.Options{
+		Groups: d.Settings.Groups, Hooks: file.RoleHooks, Await: d.RoleWatch.Await,
+		Stopping: func() bool { return t.Context().Err() != nil }, KeepsVIPs: func() bool { return false },
+		Report: func(level slog.Level, _, text string) { eventLog.Add(level, notifyconf.RoleHook, "%s", text) },
+	})
+	if checked {
+		runtest.Start(t, hooks.Run)
+	}
 	files := hostfiles.New(d, checks.ProbeLoad, eventLog, log)
 	keys := keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Policy: file.Spec.TicketPolicy,
 		Active: func() (uint64, bool) { return 1, true }})
-	view := siteview.New(siteview.Options{Director: d, Served: d.Served, Planned: planned,
+	view := siteview.New(siteview.Options{Director: d, Served: d.Served, Planned: planned, Hooks: hooks,
 		Health: checks, Notifications: notifications, Files: files,
 		Tickets: keys, Unfenced: file.Cluster != nil})
 	s := New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
 		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
 			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { eventLog.Add(level, "spec", "%s", text) }})})
-	s.Notifications.SetDirector(d)
 	return s
 }
 

@@ -80,11 +80,11 @@ func (s *Reader) doctorSubject() *doctor.Facts {
 }
 
 // hooks returns the state of the role hooks.
-func (s *Reader) hooks() (out []admin.Hook) {
-	if s.o.Notifications == nil {
+func (s *Reader) hooks() []admin.Hook {
+	if s.o.Hooks == nil {
 		return nil
 	}
-	return s.o.Notifications.Hooks()
+	return s.o.Hooks.Status()
 }
 
 // reported returns the problems of all live nodes, except for directors that are leaving or belong to another cluster.

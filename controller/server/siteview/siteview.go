@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
+	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/controller/served"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
 	"github.com/drover-lb/drover/internal/admin"
@@ -32,6 +33,7 @@ type Options struct {
 	Planned       *PlannedWork
 	Health        *health.Engine
 	Notifications *events.Notifications // nil for none
+	Hooks         *rolehook.Runner      // nil for none
 	Pager         *incident.Pager       // nil for none, unless a [Watcher] runs
 	Clients       *clientwatch.Monitor  // nil for none
 	Files         *hostfiles.Sharer

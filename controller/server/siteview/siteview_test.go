@@ -35,7 +35,7 @@ func standalone(t *testing.T, text string, table ...ipvs.ServiceEntry) *Reader {
 	}
 	checks, ev := health.New(health.Options{Log: log}), events.NewLog(log)
 	k := kerneltest.New("lo", "eth0")
-	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: dir, Kernel: k, Event: ev.Director, Log: log,
+	c, err := director.OpenCluster(director.ClusterOptions{File: file, Path: path, DataDir: dir, Kernel: k, Event: ev.Send, Log: log,
 		Registry: prometheus.NewRegistry()})
 	if err != nil {
 		t.Fatal(err)
