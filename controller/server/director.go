@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/api/apisocket"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
@@ -142,6 +144,8 @@ type wiring struct {
 	server        *apiserver.Server
 	watcher       *siteview.Watcher
 	pager         *incident.Pager
+	page          *web.Site
+	answers       http.Handler
 	hooks         *rolehook.Runner
 	director      *director.Director
 	clients       *clientwatch.Monitor
@@ -202,10 +206,13 @@ func (d *wiring) addAPI(o *director.Options, k hostKernel, guard string) {
 	changes := rollout.New(rollout.Options{Node: dir.Node, Specification: dir.Specification, Verdict: view.Verdict, Services: view.Services,
 		Expand: dir.Members.With, Absent: dir.AbsentServers,
 		Event: func(level slog.Level, text string) { d.events.Add(level, "spec", "%s", text) }})
-	d.watcher = siteview.NewWatcher(view, d.events, d.Log)
 	d.server = apiserver.New(dir, d.events, apiserver.Options{Config: d.Config, Apply: k.Apply, View: view, Files: files, Tickets: keys,
 		Timeouts: timeouts.New(k, dir.Specification, dir.Node, d.events, d.Log), Rollout: changes, Health: d.health,
 		Notifications: d.notifications, Clients: d.clients})
+	monitoring := d.server.Monitoring(d.registry)
+	d.page = page.New(d.server, monitoring, d.Log)
+	d.answers = d.server.Handler(monitoring, d.page.LoginLink)
+	d.watcher = siteview.NewWatcher(view, d.events, func() siteview.ServiceObserver { return page.ChartObserver(d.page) }, d.Log)
 }
 
 // run runs all parts of the director until ctx ends.
@@ -218,13 +225,11 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 	hooks := d.hooks
 	helpers.Go(func() error { hooks.Run(rest); return nil })
 	helpers.Go(func() error { d.events.Save(rest); return nil })
-	answers := d.server.Handler(d.registry)
+	answers, site := d.answers, d.page
 	if path := file.Director.Socket; path != "" {
 		answer := apisocket.ServeSocket(rest, path, d.Log, answers)
 		helpers.Go(func() error { answer(); return nil })
 	}
-	site := page.New(d.server, answers, d.Log)
-	d.server.SetLoginLink(site.LoginLink)
 	helpers.Go(func() error { site.Run(rest, file.HTTP); return nil })
 	helpers.Go(func() error { return d.announcer.run(rest) })
 	helpers.Go(func() error { d.announcer.repeat(rest, d.director); return nil })

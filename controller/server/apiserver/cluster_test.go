@@ -155,7 +155,7 @@ func (s *keyServer) until(state cluster.State) {
 // ask requests an operation on some nodes, or all, and checks the beginning of the response.
 func (s *keyServer) ask(op, key, nodes, want string) {
 	s.t.Helper()
-	status, got := request(s.Handler(prometheus.NewRegistry()), "POST", "/v1/keys", fmt.Sprintf(`{"op":%q,"key":%q,"nodes":[%s]}`, op, key, nodes))
+	status, got := request(s.HandlerWithoutPage(prometheus.NewRegistry()), "POST", "/v1/keys", fmt.Sprintf(`{"op":%q,"key":%q,"nodes":[%s]}`, op, key, nodes))
 	if got = fmt.Sprintf("%d %s", status, got); !strings.HasPrefix(got, want) {
 		s.t.Errorf("%s %s:\ngot  %s\nwant %s", op, key, got, want)
 	}

@@ -91,9 +91,9 @@ func startCluster(t *testing.T, text, lease string) (active, standby *apiserver.
 // conforming serves the API of a director. k is the kernel that has the connections.
 func conforming(t *testing.T, s *apiserver.Server, k *kerneltest.Kernel) *conformancetest.Daemon {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
-	h := s.Handler(prometheus.NewRegistry())
-	site := serveSite(t, dir, s, h, log)
-	s.SetLoginLink(func(string) (string, error) { return site.plain, nil })
+	monitoring := s.Monitoring(prometheus.NewRegistry())
+	site := serveSite(t, dir, s, monitoring, log)
+	h := s.Handler(monitoring, func(string) (string, error) { return site.plain, nil })
 	runtest.Start(t, func(ctx context.Context) { apisocket.ServeSocket(ctx, dir+"/s", log, h)() })
 	set := func(active uint32) {
 		k.SetCounts(ipvs.Key{Family: ipvs.IPv4, Protocol: ipvs.TCP, Addr: netip.MustParseAddr("192.0.2.10"), Port: 80},

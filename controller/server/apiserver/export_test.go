@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
 	"github.com/drover-lb/drover/ipvs"
@@ -17,7 +19,12 @@ import (
 var Running = running
 
 // Table returns the routes of a server.
-var Table = (*Server).table
+func Table(s *Server) routes.Table { return s.table(noLoginLink) }
+
+// HandlerWithoutPage returns the handler for the socket of a director that has no web page.
+func (s *Server) HandlerWithoutPage(metrics prometheus.Gatherer) http.Handler {
+	return s.Handler(s.Monitoring(metrics), noLoginLink)
+}
 
 // wholeKernel is a fake kernel that the controller and the API share.
 type wholeKernel struct{ *kerneltest.Kernel }

@@ -21,9 +21,9 @@ func TestOpenAPI(t *testing.T) {
 		"sources: [{name: k8s, addresses: [192.0.2.128/26]}]\n"
 	d, _, stop := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+services)
 	defer stop()
-	d.SetLoginLink(func(string) (string, error) { return "http://127.0.0.1:9180/#login=x", nil })
+	link := func(string) (string, error) { return "http://127.0.0.1:9180/#login=x", nil }
 	polltest.Until(t, "the director is ready", func() bool { return d.View.Ready(t.Context()) == nil })
-	c := routestest.New(t, d.Handler(prometheus.NewRegistry()), "../../../docs/openapi/director.json")
+	c := routestest.New(t, d.Handler(d.Monitoring(prometheus.NewRegistry()), link), "../../../docs/openapi/director.json")
 
 	content := fmt.Sprintf(`{"content": %q`, strings.Replace(services, "10.0.0.12", "10.0.0.13", 1))
 	c.Send("POST /v1/plan", content+"}", 200)

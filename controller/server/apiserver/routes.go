@@ -41,12 +41,12 @@ var apiInfo = routes.Info{Kind: admin.Director, Daemon: "director", Socket: spec
 //
 // Viewers and operators may do what the page lets them do. The page does not show the text of the specification, which can contain
 // password hashes and the headers of checks.
-func (s *Server) table() routes.Table {
+func (s *Server) table(loginLink func(who string) (string, error)) routes.Table {
 	shared := routes.Table{
 		s.statusRoute(),
 		routes.Events(s.events.After),
 		s.clusterEventsRoute(),
-		routes.PageLink(s.loginLink),
+		routes.PageLink(loginLink),
 		s.restartRoute(), s.speakerRestartRoute(), s.releaseRoute(),
 	}
 	own := slices.Concat(s.stateRoutes(), s.specificationRoutes(), s.rolloutRoutes(), s.sourceRoutes(), s.clusterRoutes())

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -49,7 +48,6 @@ type Server struct {
 	director  *director.Director
 	events    *events.Log
 	submitted chan struct{} // has a token for each drain on its way to the active director
-	pageLogin atomic.Pointer[func(who string) (string, error)]
 }
 
 // New returns the API of a director, and registers the requests of other directors. Call it before d runs.
@@ -89,28 +87,27 @@ var _ routes.ServiceStreamer = Balancer{} // which limits the memory for a large
 // Balancer returns the director as a [routes.Balancer].
 func (s *Server) Balancer() Balancer { return Balancer{s, s.View} }
 
-// Handler returns the handler for requests on the socket. metrics has the metrics of the whole process.
-func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
-	return s.table().ForSocket(routes.Socket{Scrape: s.View.Scrape(metrics), Alive: s.View.Alive, Ready: s.View.Ready,
-		Monitor: s.Files.Monitor})
+// Monitoring returns the handler for /metrics, /healthz and /readyz. metrics has the metrics of the whole process.
+func (s *Server) Monitoring(metrics prometheus.Gatherer) http.Handler {
+	return routes.Table{}.ForSocket(routes.Socket{Scrape: s.View.Scrape(metrics), Alive: s.View.Alive, Ready: s.View.Ready})
+}
+
+// Handler returns the handler for requests on the socket. monitoring is from [Server.Monitoring]. loginLink creates a link to the web page
+// that starts a session for a user of the socket.
+func (s *Server) Handler(monitoring http.Handler, loginLink func(who string) (string, error)) http.Handler {
+	return s.table(loginLink).ForSocket(routes.Socket{Scrape: monitoring, Alive: s.View.Alive, Ready: s.View.Ready, Monitor: s.Files.Monitor})
 }
 
 // UserHandler returns the handler for the authenticated users of the TLS listener.
-func (s *Server) UserHandler() http.Handler { return s.table().ForUsers() }
+func (s *Server) UserHandler() http.Handler { return s.table(noLoginLink).ForUsers() }
+
+// noLoginLink rejects a request for a link to the web page.
+func noLoginLink(string) (string, error) {
+	return "", admin.Refuse(http.StatusForbidden, "only users of the socket get a link to the web page")
+}
 
 // Events returns the stored events, oldest first.
 func (s *Server) Events() []admin.Event { return s.events.All() }
 
 // AddEvent stores and logs an event.
 func (s *Server) AddEvent(level slog.Level, kind, text string) { s.events.Add(level, kind, "%s", text) }
-
-// SetLoginLink sets the function that creates a link to the web page. The link starts a session for a user of the socket.
-func (s *Server) SetLoginLink(f func(who string) (string, error)) { s.pageLogin.Store(&f) }
-
-func (s *Server) loginLink(who string) (string, error) {
-	f := s.pageLogin.Load()
-	if f == nil {
-		return "", admin.Refuse(http.StatusServiceUnavailable, "the director is still starting")
-	}
-	return (*f)(who)
-}

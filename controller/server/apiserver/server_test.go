@@ -89,7 +89,7 @@ vips: []
 services: []
 `)
 	d.events.Add(slog.LevelInfo, "a", "one")
-	h := d.Handler(prometheus.NewRegistry())
+	h := d.HandlerWithoutPage(prometheus.NewRegistry())
 	file := "VIPs and services are defined in this director's own file: edit " + d.Config + ", "
 	for _, tc := range []struct {
 		method, target, content string

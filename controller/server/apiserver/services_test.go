@@ -75,7 +75,7 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 	}
 	d := standalone(t, apiFile, kerneltest.New("lo", "eth0"), k)
 	runtest.Start(t, d.director.Controller.Run)
-	h := d.Handler(prometheus.NewRegistry())
+	h := d.HandlerWithoutPage(prometheus.NewRegistry())
 	ask := func(method, target, content string, out any) (status int, text string) {
 		status, got := request(h, method, target, content)
 		if err := json.Unmarshal([]byte(got), out); err != nil {

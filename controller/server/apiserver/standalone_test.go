@@ -23,7 +23,7 @@ import (
 func running(t *testing.T, dir, text string) (d *Server, ask func(method, target string, in, out any) int, stop func()) {
 	t.Helper()
 	d = joined(t, dir, text)
-	h := d.Handler(prometheus.NewRegistry())
+	h := d.HandlerWithoutPage(prometheus.NewRegistry())
 	stop = runtest.Start(t, func(ctx context.Context) error { return d.director.Run(ctx) })
 	ask = func(method, target string, in, out any) int {
 		t.Helper()

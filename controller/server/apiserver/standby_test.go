@@ -86,11 +86,11 @@ routes: [{host: shop.example, pool: shop}, {pool: web}]
 	}
 
 	// The routes that need a cluster match the document, too.
-	c := routestest.New(t, s.server.Handler(prometheus.NewRegistry()), "../../../docs/openapi/director.json")
+	c := routestest.New(t, s.server.HandlerWithoutPage(prometheus.NewRegistry()), "../../../docs/openapi/director.json")
 	c.Send("GET /v1/cluster", "", http.StatusOK)
 	c.Send("POST /v1/keys", `{"op": "list"}`, http.StatusOK)
 	c.Send("POST /v1/handover", fmt.Sprintf(`{"to": "d%d"}`, 1-standby), http.StatusOK)
 	c.Send("POST /v1/alone", `{"seconds": 60}`, http.StatusConflict)
-	c = routestest.New(t, active.server.Handler(prometheus.NewRegistry()), "../../../docs/openapi/director.json")
+	c = routestest.New(t, active.server.HandlerWithoutPage(prometheus.NewRegistry()), "../../../docs/openapi/director.json")
 	c.Send("POST /v1/alone", `{"seconds": 60}`, http.StatusOK)
 }

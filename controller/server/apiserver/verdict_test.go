@@ -20,7 +20,7 @@ func TestProbesAndServerMetrics(t *testing.T) {
 	for _, perServer := range []bool{true, false} {
 		own := fmt.Sprintf("director: {interface: eth0, socket: \"\"}\nhttp: {server_metrics: %t}\n", perServer)
 		d, _, stop := running(t, t.TempDir(), own+guardedFile)
-		h := d.Handler(prometheus.NewRegistry())
+		h := d.HandlerWithoutPage(prometheus.NewRegistry())
 		for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
 			status, text := request(h, "GET", "/readyz", "")
 			if status == http.StatusOK {

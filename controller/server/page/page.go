@@ -18,10 +18,10 @@ import (
 
 const shownEvents = 200
 
-// New returns the web page of a director. metrics serves /metrics.
+// New returns the web page of a director. metrics is from [apiserver.Server.Monitoring].
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
 	changes := changer{director: d.Balancer(), log: log}
-	site := web.New(web.Options{
+	return web.New(web.Options{
 		Change: changes.change, API: d.UserHandler(), Monitor: d.Files.Monitor,
 		Kind: "director", Version: process.Version(), Default: httpconf.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
@@ -39,9 +39,10 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 		},
 		Charts: charts(d),
 	})
-	d.View.ShareSurveys(func() siteview.ServiceObserver { return newChartRows(site.Record) })
-	return site
 }
+
+// ChartObserver returns an observer that records the values of one survey in the charts of a page.
+func ChartObserver(site *web.Site) siteview.ServiceObserver { return newChartRows(site.Record) }
 
 // part returns a part of the page: the result of get as JSON, without some keys.
 func part[T any](name string, get func(context.Context) (T, error), without ...string) web.Part {

@@ -45,13 +45,12 @@ type Options struct {
 
 // Reader reads the state of a site. It is safe for concurrent use.
 type Reader struct {
-	o           Options
-	director    *director.Director
-	start       time.Time
-	stateTimes  stateTimes
-	rivals      rivalTimes
-	onsets      problem.Onsets
-	newObserver func() ServiceObserver // nil for none; see [Reader.ShareSurveys]
+	o          Options
+	director   *director.Director
+	start      time.Time
+	stateTimes stateTimes
+	rivals     rivalTimes
+	onsets     problem.Onsets
 }
 
 // New returns a Reader, before the director runs.

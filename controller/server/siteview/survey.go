@@ -31,10 +31,6 @@ func (s *Reader) ObserveServices(ctx context.Context, o ServiceObserver) error {
 	return nil
 }
 
-// ShareSurveys makes [Watcher.Run] pass the services of a large standalone site to a new observer once a minute, which then need
-// not call [Reader.ObserveServices]. Call it before Watcher.Run.
-func (s *Reader) ShareSurveys(newObserver func() ServiceObserver) { s.newObserver = newObserver }
-
 // surveySchedule decides when Watcher.Run evaluates the site.
 type surveySchedule struct {
 	listings <-chan []ipvs.ServiceEntry
@@ -76,13 +72,14 @@ func (w *surveySchedule) await(ctx context.Context, pause time.Duration) (listin
 }
 
 // scheduledSurvey is a survey of [Watcher.Run]. It lists the table if listing is nil.
-func (s *Reader) scheduledSurvey(ctx context.Context, listing []ipvs.ServiceEntry,
+func (w *Watcher) scheduledSurvey(ctx context.Context, listing []ipvs.ServiceEntry,
 	observers ...ServiceObserver) (site *verdict.Site, servers int, err error) {
+	s := w.site
 	if listing == nil {
 		return s.survey(ctx, s.listOnce(ctx), observers...)
 	}
-	if s.newObserver != nil && s.director.Settings.Standalone { // in a cluster, observers need the counters of all directors
-		observers = append(observers, s.newObserver())
+	if s.director.Settings.Standalone { // in a cluster, observers need the counters of all directors
+		observers = append(observers, w.newObserver())
 	}
 	return s.survey(ctx, func() ([]ipvs.ServiceEntry, error) { return listing, nil }, observers...)
 }

@@ -86,8 +86,8 @@ services:
 		return e
 	}
 	var seen serviceList
-	d.ShareSurveys(func() ServiceObserver { return &seen })
-	site, servers, err := d.scheduledSurvey(t.Context(), []ipvs.ServiceEntry{entry(0, 2), entry(2, 1)})
+	w := NewWatcher(d, nil, func() ServiceObserver { return &seen }, nil)
+	site, servers, err := w.scheduledSurvey(t.Context(), []ipvs.ServiceEntry{entry(0, 2), entry(2, 1)})
 	if err != nil || servers != 5 || len(seen.Counted) != 1 {
 		t.Fatalf("%d real servers, counters of %v: %v", servers, seen.Counted, err)
 	}

@@ -83,14 +83,16 @@ func (s *Reader) Ready(ctx context.Context) error {
 
 // Watcher evaluates the verdict regularly.
 type Watcher struct {
-	site   *Reader
-	events *events.Log
-	log    *slog.Logger
+	site        *Reader
+	events      *events.Log
+	log         *slog.Logger
+	newObserver func() ServiceObserver
 }
 
-// NewWatcher returns a Watcher of a site.
-func NewWatcher(site *Reader, ev *events.Log, log *slog.Logger) *Watcher {
-	return &Watcher{site: site, events: ev, log: log}
+// NewWatcher returns a Watcher of a site. It passes the services of a large standalone site to a new observer once a minute, which then
+// need not call [Reader.ObserveServices].
+func NewWatcher(site *Reader, ev *events.Log, newObserver func() ServiceObserver, log *slog.Logger) *Watcher {
+	return &Watcher{site: site, events: ev, log: log, newObserver: newObserver}
 }
 
 // Run adds events for the changes of the verdict and its problems, and shares this director's part of it, until ctx ends.
@@ -108,7 +110,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			return
 		}
 		out, services := make(plannedwork.Servers), make(incident.Services)
-		site, servers, err := w.site.scheduledSurvey(ctx, listing, out, services)
+		site, servers, err := w.scheduledSurvey(ctx, listing, out, services)
 		if err == nil {
 			pause = r.report(site, servers, out, services)
 		} else if ctx.Err() == nil {
