@@ -28,6 +28,7 @@ const (
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
+	var checker configcheck.Checker
 	c := daemon.Command{
 		Name:  "drover-director",
 		Usage: "manage the IPVS table and the virtual IPs of a director",
@@ -39,7 +40,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		CheckUsage: "validate the configuration, report what this host lacks for it, and exit with status 0 or 2",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "state-dir", Value: "/run/drover", Usage: "runtime state `DIR`, one for each network namespace; it need not survive a reboot"},
-			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Destination: &configcheck.DataDir,
+			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Destination: &checker.DataDir,
 				Usage: "persistent state `DIR`: the replicated specification and its history"},
 			&cli.BoolFlag{Name: leftover.RemoveFiltersFlag,
 				Usage: "remove the fence and the other BPF filters that a killed director has left, and exit"},
@@ -52,9 +53,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-realserver\\fR(8), \\fBipvsadm\\fR(8)",
 		},
-		Check:       configcheck.Check,
-		Obstacles:   configcheck.Obstacles,
-		Unsupported: configcheck.Unsupported,
+		Check:       checker.Check,
+		Obstacles:   checker.Obstacles,
+		Unsupported: checker.Unsupported,
 		Serve:       serve,
 	}
 	return c.Run(args, stdout, stderr)

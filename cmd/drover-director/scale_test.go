@@ -233,7 +233,7 @@ func scaleDirector(name string) error {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return err
 	}
-	file, err := configcheck.Load(path)
+	file, err := configcheck.Load(path, "")
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ type Options struct {
 func Run(ctx context.Context, opts Options) error {
 	log, garbage := opts.Log, newCollector()
 	read := process.SignatureOf(opts.Config)
-	file, err := configcheck.LoadWith(&opts.loader, opts.Config)
+	file, err := configcheck.LoadWith(&opts.loader, opts.Config, opts.DataDir)
 	if err != nil {
 		return err
 	}
@@ -250,7 +250,7 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read process.Signatur
 	}
 	helpers.Go(func() error { d.clients.Run(groupCtx); return nil })
 
-	r := &reloader{path: d.Config, log: d.Log, director: d.director, events: d.events, notifications: d.notifications, page: site,
+	r := &reloader{path: d.Config, dataDir: d.DataDir, log: d.Log, director: d.director, events: d.events, notifications: d.notifications, page: site,
 		loader: &d.loader, hooks: hooks, socket: file.Director.Socket, noIPVS: file.NoIPVS}
 	if file.Cluster == nil {
 		helpers.Go(func() error { d.reportUsedVIPs(groupCtx, file); return nil })

@@ -17,6 +17,7 @@ import (
 // reloader applies the file after a change.
 type reloader struct {
 	path          string
+	dataDir       string
 	loader        *spec.Loader
 	log           *slog.Logger
 	director      *director.Director
@@ -29,7 +30,7 @@ type reloader struct {
 }
 
 func (r *reloader) reload(ctx context.Context, why string) {
-	f, err := configcheck.LoadWith(r.loader, r.path)
+	f, err := configcheck.LoadWith(r.loader, r.path, r.dataDir)
 	if err == nil && r.noIPVS != nil {
 		err = disableIPVS(f, r.noIPVS)
 	}

@@ -22,17 +22,15 @@ import (
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
-// DataDir is the directory of the replicated specification, which a director that has left its cluster may still serve; "" for none.
-var DataDir string
-
-// Load reads a director's file. The error is an [*process.ConfigError].
-func Load(path string) (*spec.File, error) { return LoadWith(new(spec.Loader), path) }
+// Load reads a director's file. dataDir has the replicated specification, which a director that has left its cluster may still serve; ""
+// for none. The error is an [*process.ConfigError].
+func Load(path, dataDir string) (*spec.File, error) { return LoadWith(new(spec.Loader), path, dataDir) }
 
 // LoadWith is like [Load], and reuses what l has parsed before.
-func LoadWith(l *spec.Loader, path string) (*spec.File, error) {
+func LoadWith(l *spec.Loader, path, dataDir string) (*spec.File, error) {
 	f, err := l.Load(path)
-	if err != nil && DataDir != "" {
-		if former, formerErr := director.LoadFormerMember(path, DataDir); formerErr == nil {
+	if err != nil && dataDir != "" {
+		if former, formerErr := director.LoadFormerMember(path, dataDir); formerErr == nil {
 			f, err = former, nil
 		}
 	}
@@ -63,8 +61,8 @@ func Warn(log *slog.Logger, f *spec.File) {
 
 // Describe validates a file, without side effects, and returns a one-line summary. The error is an
 // [*process.ConfigError].
-func Describe(path string) (summary string, warnings conf.Errors, err error) {
-	f, err := Load(path)
+func Describe(path, dataDir string) (summary string, warnings conf.Errors, err error) {
+	f, err := Load(path, dataDir)
 	if err != nil {
 		return "", nil, err
 	}
@@ -106,9 +104,14 @@ func Describe(path string) (summary string, warnings conf.Errors, err error) {
 		phrase.Plural(n, "real server")), f.Warnings, nil
 }
 
+// Checker checks the file of a director before its start.
+type Checker struct {
+	DataDir string // see [Load]
+}
+
 // Check validates a file and prints the errors and warnings, one per line, like a compiler.
-func Check(path string, stdout, stderr io.Writer) error {
-	summary, warnings, err := Describe(path)
+func (c *Checker) Check(path string, stdout, stderr io.Writer) error {
+	summary, warnings, err := Describe(path, c.DataDir)
 	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return cli.Exit("", daemon.ExitUsage)
@@ -116,7 +119,7 @@ func Check(path string, stdout, stderr io.Writer) error {
 	for _, w := range warnings {
 		fmt.Fprintf(stderr, "%s (warning)\n", w)
 	}
-	if f, err := Load(path); err == nil {
+	if f, err := Load(path, c.DataDir); err == nil {
 		for _, text := range MissingOnHost(f) {
 			fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
 		}

@@ -26,7 +26,7 @@ func TestCheckReadsTheFilesOfSinks(t *testing.T) {
 		`mail: {smtp_server: a, email_from: a@b, email_to: a@b, auth_file: good}`: "director: notify: mail: " + dir + "/good: the first line is not USER:PASSWORD",
 	} {
 		path := file("director.yaml", "director: {notify: [{"+keys+"}]}\nvips: []\nservices: []\n", 0o600)
-		_, warnings, err := Describe(path)
+		_, warnings, err := Describe(path, "")
 		got := ""
 		switch {
 		case err != nil:

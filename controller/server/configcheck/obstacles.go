@@ -6,8 +6,8 @@ import (
 )
 
 // Obstacles returns why the director cannot start on this host with a file that has no errors.
-func Obstacles(path string, _ bool) []string {
-	f, err := Load(path)
+func (c *Checker) Obstacles(path string, _ bool) []string {
+	f, err := Load(path, c.DataDir)
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -15,8 +15,8 @@ func Obstacles(path string, _ bool) []string {
 }
 
 // Unsupported describes the features of a file that the kernel lacks.
-func Unsupported(path string) (out []string) {
-	f, err := Load(path)
+func (c *Checker) Unsupported(path string) (out []string) {
+	f, err := Load(path, c.DataDir)
 	if err != nil {
 		return nil
 	}
