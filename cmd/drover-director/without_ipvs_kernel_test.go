@@ -14,7 +14,6 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/controller/server"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
@@ -103,7 +102,7 @@ func TestIPVSBecomesAvailable(t *testing.T) {
 	p = h.startAs(withoutModprobe(t), "--data-dir", data).Ready()
 	polltest.Until(t, "the missing IPVS is reported", func() bool { return strings.Contains(p.Log(), "requires IPVS") })
 	restore()
-	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), server.ErrIPVSAvailable.Error()) {
+	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), "IPVS has become available") {
 		t.Errorf("exit status %d:\n%s", code, p.Log())
 	}
 }

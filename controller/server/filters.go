@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/healthcheck/dnat"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/fence"
 	"github.com/drover-lb/drover/controller/portmark"
+	"github.com/drover-lb/drover/controller/shortcut"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -19,9 +22,37 @@ const filterInterval = time.Second
 
 // filters are the BPF filters of a director.
 type filters struct {
-	fence *fence.Fence // nil for none
-	ports *portmark.Marker
-	nat   atomic.Pointer[dnat.NAT] // nil before the first check of a VIP
+	fence   *fence.Fence // nil for none
+	fencing string       // describes how leases are enforced
+	ports   *portmark.Marker
+	nat     atomic.Pointer[dnat.NAT] // nil before the first check of a VIP
+}
+
+// openFilters returns the filters for a file. It only opens the fence, which a standalone director does not need.
+func openFilters(file *spec.File, log *slog.Logger) *filters {
+	f := &filters{ports: portmark.New(), fencing: "none: a standalone director needs no lease"}
+	if file.Cluster != nil {
+		f.fence, f.fencing = openFence(file, log)
+	}
+	return f
+}
+
+// leaseFence returns the fence as the director must use it: with the shortcut s, which may be nil. It returns nil without a fence.
+func (f *filters) leaseFence(s *shortcut.Shortcut) director.Fence {
+	switch {
+	case f.fence == nil:
+		return nil
+	case s == nil:
+		return f.fence
+	}
+	return shortcut.Fence{Fence: f.fence, Shortcut: s}
+}
+
+// closeFence removes the fence, if there is one.
+func (f *filters) closeFence() {
+	if f.fence != nil {
+		_ = f.fence.Close() // the process is about to exit
+	}
 }
 
 // keepRunning keeps the filters before the programs of other applications, until ctx ends. The controller reports the errors of the fence

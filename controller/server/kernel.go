@@ -22,8 +22,8 @@ const openTimeout = 15 * time.Second
 // ipvsRetry is how often a director that needs IPVS, but runs without it, checks whether it has become available.
 const ipvsRetry = 2 * time.Second
 
-// ErrIPVSAvailable ends a director that must be restarted to use IPVS.
-var ErrIPVSAvailable = errors.New("IPVS has become available, and the specification needs it: exiting to be restarted")
+// errIPVSAvailable ends a director that must be restarted to use IPVS.
+var errIPVSAvailable = errors.New("IPVS has become available, and the specification needs it: exiting to be restarted")
 
 // hostKernel is the kernel with or without IPVS.
 type hostKernel interface {
@@ -65,9 +65,12 @@ func disableIPVS(f *spec.File, why error) error {
 	return nil
 }
 
-// awaitIPVS returns [ErrIPVSAvailable] when the kernel has IPVS while this director needs it, and nil when ctx ends.
+// awaitIPVS returns [errIPVSAvailable] when the kernel has IPVS while this director needs it, and nil when ctx ends.
 // Otherwise a module that failed to load once, for example at boot, would leave the director without services forever.
 func (d *wiring) awaitIPVS(ctx context.Context) error {
+	if d.file.NoIPVS == nil {
+		return nil
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -79,7 +82,7 @@ func (d *wiring) awaitIPVS(ctx context.Context) error {
 		}
 		if client, err := ipvs.Dial(ctx, ipvs.Config{}); err == nil {
 			_ = client.Close()
-			return ErrIPVSAvailable
+			return errIPVSAvailable
 		}
 	}
 }

@@ -20,10 +20,16 @@ type nats func() *dnat.NAT
 // Open implements [probe.NATs].
 func (f nats) Open() *dnat.NAT { return f() }
 
-// newProber returns the prober for real servers, and a function that stops it. The NAT is opened for the first check of a VIP: a
+// prober probes real servers.
+type prober struct {
+	*probe.Prober
+	close func() // removes its filters
+}
+
+// newProber returns the prober for real servers. The NAT is opened for the first check of a VIP: a
 // director without such checks needs neither BPF nor the privilege for it. If the kernel does not support it, these checks pass through
 // IPVS. The NAT is stored in opened.
-func newProber(mark uint32, opened *atomic.Pointer[dnat.NAT], log *slog.Logger) (p *probe.Prober, stop func()) {
+func newProber(mark uint32, opened *atomic.Pointer[dnat.NAT], log *slog.Logger) *prober {
 	open := sync.OnceValue(func() *dnat.NAT {
 		nat, err := dnat.Open(mark, log)
 		if err != nil {
@@ -36,7 +42,7 @@ func newProber(mark uint32, opened *atomic.Pointer[dnat.NAT], log *slog.Logger) 
 		opened.Store(nat)
 		return nat
 	})
-	return &probe.Prober{NAT: nats(open)}, sync.OnceFunc(func() {
+	return &prober{Prober: &probe.Prober{NAT: nats(open)}, close: func() {
 		end := dnat.Remove // a killed process may have left filters behind
 		if nat := opened.Load(); nat != nil {
 			end = nat.Close
@@ -44,7 +50,7 @@ func newProber(mark uint32, opened *atomic.Pointer[dnat.NAT], log *slog.Logger) 
 		if err := end(); err != nil {
 			log.Warn("failed to remove the filters of health checks, which are harmless", "error", err)
 		}
-	})
+	}}
 }
 
 // newPoller returns the poller for the simple checks of p; nil if it cannot be created.

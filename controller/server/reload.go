@@ -29,6 +29,11 @@ type reloader struct {
 	noIPVS        error  // why this director runs without IPVS; nil if it has IPVS
 }
 
+// followFile reports when the director is ready, and reloads its file after each change, until ctx ends.
+func (d *wiring) followFile(ctx context.Context) {
+	d.Follow(ctx, d.director.Ready(), func(why string) { d.reloader.reload(ctx, why) }, d.signature)
+}
+
 func (r *reloader) reload(ctx context.Context, why string) {
 	f, err := configcheck.LoadWith(r.loader, r.path, r.dataDir)
 	if err == nil && r.noIPVS != nil {

@@ -7,25 +7,23 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/tickets"
-	"github.com/drover-lb/drover/controller/director"
-	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
 )
 
 // newTickets prepares the distribution of session ticket keys. It is called before the director runs.
-func newTickets(d *director.Director, ev *events.Log, log *slog.Logger) *keyshare.Director {
+func (d *wiring) newTickets() *keyshare.Director {
 	return keyshare.NewDirector(keyshare.Options{
-		Node:      d.Node,
-		Directors: d.Settings.Directors(),
+		Node:      d.cluster.Node,
+		Directors: d.cluster.Settings.Directors(),
 		Now:       lease.Now,
-		Log:       log,
+		Log:       d.Log,
 		Active: func() (uint64, bool) {
-			r, _ := d.Roles.Leading()
+			r, _ := d.director.Roles.Leading()
 			return r.Epoch, r.Role == election.Active
 		},
 		Policy: func(pool string) tickets.Policy {
-			f, _ := d.Specification.InForce()
+			f, _ := d.director.Specification.InForce()
 			return f.Spec.TicketPolicy(pool)
 		},
 		Event: func(level slog.Level, server, text string) {
@@ -33,7 +31,7 @@ func newTickets(d *director.Director, ev *events.Log, log *slog.Logger) *keyshar
 			if server != "" {
 				kind = notifyconf.Health
 			}
-			ev.Put(notify.Event{Level: level, Kind: kind, Server: server, Text: text}, true)
+			d.events.Send(notify.Event{Level: level, Kind: kind, Server: server, Text: text})
 		},
 	})
 }

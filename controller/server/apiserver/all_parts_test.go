@@ -20,7 +20,7 @@ func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *
 	runtest.Start(t, s.Health.Run)
 	runtest.Start(t, s.Notifications.Run)
 	runtest.Start(t, func(ctx context.Context) error {
-		return s.director.Run(ctx, s.Files.Run)
+		return s.whole().Run(ctx, s.Files.Run)
 	})
 	return s
 }

@@ -105,18 +105,22 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if checked {
 		runtest.Start(t, hooks.Run)
 	}
-	files := hostfiles.New(d, checks.ProbeLoad, eventLog, log)
+	files := hostfiles.New(hostfiles.Options{Node: d.Node, Membership: d.Membership, Specification: d.Specification,
+		ProbeLoad: checks.ProbeLoad, Events: eventLog, Log: log})
 	keys := keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Policy: file.Spec.TicketPolicy,
 		Active: func() (uint64, bool) { return 1, true }})
-	view := siteview.New(siteview.Options{Director: d, Served: d.Served, Planned: planned, Hooks: hooks,
+	view := siteview.New(siteview.Options{Director: siteview.PartsOf(d), Planned: planned, Hooks: hooks,
 		Health: checks, Notifications: notifications, Files: files,
 		Tickets: keys, Unfenced: file.Cluster != nil})
-	s := New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
+	s := New(PartsOf(d), eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
 		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
 			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { eventLog.Add(level, "spec", "%s", text) }})})
 	return s
 }
+
+// whole returns the director whose parts a server uses.
+func (s *Server) whole() *director.Director { return s.director.Operator.(*director.Director) }
 
 // keyServer is the API of d1 in a cluster with d2 and another node.
 type keyServer struct {
@@ -137,7 +141,7 @@ func newKeyServer(t *testing.T, third string, role cluster.Role) *keyServer {
 	seed := s.d1.Address().String()
 	gossiptest.Join(t, &s.net, "d2", cluster.Director, seed)
 	s.third, _ = gossiptest.Join(t, &s.net, third, role, seed)
-	s.Server = &Server{director: &director.Director{Cluster: &director.Cluster{Node: s.d1}}, events: events.NewLog(slog.New(slog.DiscardHandler))}
+	s.Server = &Server{director: Parts{Operator: new(director.Director), Node: s.d1}, events: events.NewLog(slog.New(slog.DiscardHandler))}
 	s.Files = new(hostfiles.Sharer)
 	s.until(cluster.Alive)
 	return s

@@ -34,6 +34,6 @@ func (wholeKernel) SetTimeouts(context.Context, ipvs.Timeouts) error { return er
 // RunningOn returns the API of a running director that uses the kernel k.
 func RunningOn(t *testing.T, dir, text string, k *kerneltest.Kernel) *Server {
 	s := joinedOn(t, dir, text, slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false, k, wholeKernel{k})
-	runtest.Start(t, func(ctx context.Context) error { return s.director.Run(ctx) })
+	runtest.Start(t, func(ctx context.Context) error { return s.whole().Run(ctx) })
 	return s
 }

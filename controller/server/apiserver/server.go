@@ -14,7 +14,6 @@ import (
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
-	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
@@ -26,7 +25,7 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Options are the parts of a director that its API uses. Their owner runs them.
+// Options are the parts above the director that its API uses. Their owner runs them.
 type Options struct {
 	Config        string                                        // path of the director's file
 	Apply         func(context.Context, []ipvs.Command) []error // to the kernel
@@ -45,13 +44,13 @@ type Server struct {
 	Options
 	documents
 	drainer   drainer
-	director  *director.Director
+	director  Parts
 	events    *events.Log
 	submitted chan struct{} // has a token for each drain on its way to the active director
 }
 
-// New returns the API of a director, and registers the requests of other directors. Call it before d runs.
-func New(d *director.Director, ev *events.Log, o Options) *Server {
+// New returns the API of a director, and registers the requests of other directors. Call it before the director runs.
+func New(d Parts, ev *events.Log, o Options) *Server {
 	texts := documents{spec: d.Specification, path: o.Config}
 	s := &Server{Options: o, documents: texts, drainer: d.Specification.NewDrainer(drainEditor{texts, o.View}.edit), director: d, events: ev,
 		submitted: make(chan struct{}, maxSubmitted)}

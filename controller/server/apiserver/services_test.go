@@ -212,7 +212,7 @@ func TestHangingDirectorDoesNotBlockOthers(t *testing.T) {
 			for peer, hook := range map[string]func(){"d1": func() { <-t.Context().Done() }, "d2": func() { changed.Store(true) }} {
 				d := joinedOn(t, t.TempDir(), file(peer), slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false,
 					kerneltest.New("lo", "eth0"), &hookedKernel{changed: hook})
-				runtest.Start(t, func(ctx context.Context) error { return d.director.Run(ctx) })
+				runtest.Start(t, func(ctx context.Context) error { return d.whole().Run(ctx) })
 			}
 			polltest.Until(t, "all have joined", func() bool { return len(s.director.Membership.Peers()) == 2 })
 			ask(tc.method, "/v1/"+name, tc.body, new(any))

@@ -24,7 +24,7 @@ func running(t *testing.T, dir, text string) (d *Server, ask func(method, target
 	t.Helper()
 	d = joined(t, dir, text)
 	h := d.HandlerWithoutPage(prometheus.NewRegistry())
-	stop = runtest.Start(t, func(ctx context.Context) error { return d.director.Run(ctx) })
+	stop = runtest.Start(t, func(ctx context.Context) error { return d.whole().Run(ctx) })
 	ask = func(method, target string, in, out any) int {
 		t.Helper()
 		b, err := json.Marshal(in)
@@ -76,7 +76,7 @@ services:
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := d.director.SetFile(t.Context(), f); err != nil {
+		if err := d.whole().SetFile(t.Context(), f); err != nil {
 			t.Fatal(err)
 		}
 	}

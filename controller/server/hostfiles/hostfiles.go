@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/controller/director"
+	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/pager/events"
-	"github.com/drover-lb/drover/controller/server/digests"
 	"github.com/drover-lb/drover/controller/server/sourcereport"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -26,26 +27,48 @@ import (
 // accessRecord has the problems in the files of a director's API.
 const accessRecord gossip.Record[[]access.Problem] = "access"
 
+// Membership lists the directors of the cluster.
+type Membership interface {
+	Directors() []string // including those that are joining or leaving
+	Leaving() []string
+	Foreign() []string // live nodes of other clusters
+}
+
+// Specification has the files and sources of a director.
+type Specification interface {
+	Own() *spec.File
+	Written() *spec.File
+	SourceLog(ctx context.Context, name string) (replica.Log, error)
+}
+
+// Options are the inputs of a [Sharer].
+type Options struct {
+	Node          *cluster.Node
+	Membership    Membership
+	Specification Specification
+	ProbeLoad     func() health.ProbeLoad
+	Events        *events.Log
+	Log           *slog.Logger
+}
+
 // Sharer exchanges that state with the other directors.
 type Sharer struct {
 	Monitor *access.Monitor // the audit trail of the API, and the state of its files
 	Sources sourcereport.Tracker
 
-	director  *director.Director
-	probeLoad func() health.ProbeLoad
-	log       *slog.Logger
-	comparer  digests.Comparer
+	o        Options
+	comparer comparer
 }
 
 // New returns a Sharer that adds an event for each new problem in the files of the API.
-func New(d *director.Director, probeLoad func() health.ProbeLoad, ev *events.Log, log *slog.Logger) *Sharer {
-	s := &Sharer{Monitor: access.NewMonitor("director", log), director: d, probeLoad: probeLoad, log: log}
+func New(o Options) *Sharer {
+	s := &Sharer{Monitor: access.NewMonitor("director", o.Log), o: o}
 	s.Monitor.OnProblem = func(p access.Problem) {
 		level := slog.LevelError
 		if p.Notice {
 			level = slog.LevelWarn
 		}
-		ev.Add(level, notifyconf.Reload, "%s", p.Text)
+		o.Events.Add(level, notifyconf.Reload, "%s", p.Text)
 	}
 	return s
 }
@@ -59,12 +82,12 @@ func (s *Sharer) Run(ctx context.Context) {
 		if r != nil {
 			problems = r.Problems
 		}
-		node, digests := s.director.Node, s.Sources.Digests(time.Now())
+		node, digests := s.o.Node, s.Sources.Digests(time.Now())
 		maps.Copy(digests, s.digests(r))
 		err := errors.Join(gossip.DigestsRecord.Publish(node, digests), accessRecord.Publish(node, problems),
 			s.shareSources(ctx))
 		if err != nil && !failed {
-			s.log.Warn("failed to announce the state of this director's files", "error", err)
+			s.o.Log.Warn("failed to announce the state of this director's files", "error", err)
 		}
 		failed = err != nil
 		s.differences()
@@ -86,19 +109,19 @@ func (s *Sharer) digests(r *access.Report) gossip.Digests {
 			"users":     {Sum: r.UsersDigest, Origin: r.Users},
 			"client_ca": {Sum: r.ClientCADigest, Origin: cmp.Or(r.ClientCA, "not set")},
 		}
-	case s.director.Specification.Own().HTTP.TLS == nil:
+	case s.o.Specification.Own().HTTP.TLS == nil:
 		return gossip.Digests{subjectAPI: {Sum: "off", Origin: "no API", Optional: true}}
 	}
 	return nil // the files have not been read yet
 }
 
 func (s *Sharer) differences() []api.Difference {
-	return s.comparer.Compare(gossip.DigestsRecord.Alive(s.director.Node, s.outsiders()...), time.Now())
+	return s.comparer.compare(gossip.DigestsRecord.Alive(s.o.Node, s.outsiders()...), time.Now())
 }
 
 // outsiders returns the directors that are leaving, or belong to another cluster.
 func (s *Sharer) outsiders() []string {
-	return slices.Concat(s.director.Membership.Foreign(), s.director.Membership.Leaving())
+	return slices.Concat(s.o.Membership.Foreign(), s.o.Membership.Leaving())
 }
 
 // AddTo adds the problems in the files that each director keeps itself.
@@ -112,7 +135,7 @@ func (s *Sharer) AddTo(c *api.Cluster) {
 	if r := s.Monitor.Report(); r != nil {
 		add(c.Node, r.Problems)
 	}
-	for name, problems := range accessRecord.Alive(s.director.Node, s.outsiders()...) {
+	for name, problems := range accessRecord.Alive(s.o.Node, s.outsiders()...) {
 		if name != c.Node {
 			add(name, problems)
 		}
@@ -122,11 +145,11 @@ func (s *Sharer) AddTo(c *api.Cluster) {
 // SourceSummaries returns what the other directors announce about reports, with nil for those that announce nothing or are down.
 func (s *Sharer) SourceSummaries() map[string]sourcereport.Summary {
 	out := make(map[string]sourcereport.Summary)
-	for _, name := range s.director.Membership.Directors() {
+	for _, name := range s.o.Membership.Directors() {
 		out[name] = nil
 	}
-	maps.Insert(out, sourcereport.Record.Alive(s.director.Node, s.outsiders()...))
-	for _, name := range append(s.director.Membership.Leaving(), s.director.Settings.Name) {
+	maps.Insert(out, sourcereport.Record.Alive(s.o.Node, s.outsiders()...))
+	for _, name := range append(s.o.Membership.Leaving(), s.o.Node.Name()) {
 		delete(out, name)
 	}
 	return out
@@ -134,19 +157,19 @@ func (s *Sharer) SourceSummaries() map[string]sourcereport.Summary {
 
 // shareSources announces which sources get reports here, and reports those whose programs have stopped or fail.
 func (s *Sharer) shareSources(ctx context.Context) error {
-	sources := s.director.Specification.Written().Spec.Sources
+	sources := s.o.Specification.Written().Spec.Sources
 	schedules := make(map[string]sourcereport.Schedule)
 	for i := range sources {
-		l, _ := s.director.Specification.SourceLog(ctx, sources[i].Name) // empty if the source has just been removed
+		l, _ := s.o.Specification.SourceLog(ctx, sources[i].Name) // empty if the source has just been removed
 		head, _ := l.Head()
 		schedules[sources[i].Name], _ = sourcereport.ParseSchedule(head.Content) // an earlier version may have accepted an invalid one
 	}
-	node := s.director.Node
-	summary, problems := s.Sources.Evaluate(s.director.Settings.Name, schedules, s.SourceSummaries(), time.Now())
-	if load := s.probeLoad(); load.Limit > 0 {
+	node := s.o.Node
+	summary, problems := s.Sources.Evaluate(s.o.Node.Name(), schedules, s.SourceSummaries(), time.Now())
+	if load := s.o.ProbeLoad(); load.Limit > 0 {
 		problems = append(problems, problem.ProbeLimit.New(problem.Details{
 			Text: fmt.Sprintf("the checks of sources need %d probes per second, and the limit is %d", load.Needed, load.Limit),
-			Cause: fmt.Sprintf("%s checks idle real servers at %d times their interval, and the others at %d times", s.director.Settings.Name,
+			Cause: fmt.Sprintf("%s checks idle real servers at %d times their interval, and the others at %d times", s.o.Node.Name(),
 				load.IdleFactor, load.Factor),
 			Fix: "use fewer real servers, such as with node_selector for Kubernetes"}))
 	}

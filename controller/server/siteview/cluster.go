@@ -166,7 +166,7 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 	}
 	c.Incidents = s.Incidents()
 	c.UsedPorts = clientwatch.UsedPorts(s.director.Node)
-	c.Reported, c.MaintenancePersists = s.reported(), s.director.Maintenance.Persists()
+	c.Reported, c.MaintenancePersists = s.reported(), s.director.MaintenancePersists()
 	for i := range c.Members {
 		c.Problems = append(c.Problems, problemsOf(&c.Members[i], c.Reported)...)
 	}

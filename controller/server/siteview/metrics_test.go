@@ -167,7 +167,7 @@ func TestMetricsOfRouters(t *testing.T) {
 	}))
 	d := standalone(t, "director: {interface: eth0}\nvips: [{address: 198.51.100.10, announce: bgp}, 192.0.2.10]\nservices: []\n"+
 		"bgp: {as: 65001, socket: "+socket+", peers: [{address: 127.0.0.1, as: 65000}, {address: 127.0.0.2, as: 65000}]}\n")
-	runtest.Start(t, func(ctx context.Context) error { return d.director.Run(ctx) })
+	runtest.Start(t, func(ctx context.Context) error { return d.whole().Run(ctx) })
 	want := map[string]float64{"drover_director_bgp_session 127.0.0.1": 1, "drover_director_bgp_session 127.0.0.2": 0, "drover_director_bgp_vip_announced 198.51.100.10": 1, "drover_director_bgp_preferred": 1,
 		"drover_director_table_equal":                        1,
 		"drover_director_bgp_session_losses_total 127.0.0.1": 3, "drover_director_bgp_session_losses_total 127.0.0.2": 0,

@@ -11,13 +11,11 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
-	"github.com/drover-lb/drover/controller/served"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/problem"
@@ -28,8 +26,7 @@ const statusTimeout = 10 * time.Second
 
 // Options are the inputs of a [Reader].
 type Options struct {
-	Director      *director.Director
-	Served        *served.Feed
+	Director      Parts
 	Planned       *PlannedWork
 	Health        *health.Engine
 	Notifications *events.Notifications // nil for none
@@ -46,7 +43,7 @@ type Options struct {
 // Reader reads the state of a site. It is safe for concurrent use.
 type Reader struct {
 	o          Options
-	director   *director.Director
+	director   Parts
 	start      time.Time
 	stateTimes stateTimes
 	rivals     rivalTimes
@@ -55,7 +52,7 @@ type Reader struct {
 
 // New returns a Reader, before the director runs.
 func New(o Options) *Reader {
-	return &Reader{o: o, director: o.Director, start: time.Now(), stateTimes: stateTimes{last: o.Served.Load()}}
+	return &Reader{o: o, director: o.Director, start: time.Now(), stateTimes: stateTimes{last: o.Director.Served.Load()}}
 }
 
 // Specifications returns the specification in force, as written and with the members of pools.

@@ -74,8 +74,8 @@ services:
   - {name: lost, address: 192.0.2.10, port: 81, real_servers: [10.0.0.11]}
   - {name: partial, address: 192.0.2.10, port: 82, real_servers: [10.0.0.11, 10.0.0.12]}
 `)
-	runtest.Start(t, func(ctx context.Context) error { return d.director.Run(ctx) })
-	<-d.director.Ready()
+	runtest.Start(t, func(ctx context.Context) error { return d.whole().Run(ctx) })
+	<-d.whole().Ready()
 	_, full := d.Specifications()
 	entry := func(service, servers int) ipvs.ServiceEntry {
 		svc := &full.Services[service]

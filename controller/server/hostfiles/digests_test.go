@@ -1,4 +1,4 @@
-package digests
+package hostfiles
 
 import (
 	"encoding/json"
@@ -11,7 +11,7 @@ import (
 
 func TestCompare(t *testing.T) {
 	const a, b = `{"users": {"sum": "a", "origin": "A"}}`, `{"users": {"sum": "b", "origin": "B"}}`
-	var c Comparer
+	var c comparer
 	start := time.Now()
 	for i, step := range []struct {
 		name    string
@@ -33,7 +33,7 @@ func TestCompare(t *testing.T) {
 				}
 			}
 		}
-		if got := fmt.Sprint(c.Compare(records, start.Add(time.Duration(i)*time.Second))); got != step.want {
+		if got := fmt.Sprint(c.compare(records, start.Add(time.Duration(i)*time.Second))); got != step.want {
 			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 		}
 	}

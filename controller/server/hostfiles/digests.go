@@ -1,7 +1,4 @@
-// Package digests finds settings and files that each director keeps itself, and that differ although they must be equal.
-//
-// To compare another subject, add it to the digests that the director publishes. The verdict needs no change.
-package digests
+package hostfiles
 
 import (
 	"cmp"
@@ -15,15 +12,16 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 )
 
-// Comparer compares the digests of the live directors. The zero value is ready to use.
-type Comparer struct {
+// comparer finds settings and files that differ between the live directors, although they must be equal. To compare another subject, add
+// it to [Sharer.digests]; the verdict needs no change. The zero value is ready to use.
+type comparer struct {
 	mu    sync.Mutex           // guards since
 	since map[string]time.Time // of the current differences, by subject
 }
 
-// Compare returns the differences in the records of [gossip.DigestsRecord], sorted by subject. A difference lasts from the first call that
+// compare returns the differences in the records of [gossip.DigestsRecord], sorted by subject. A difference lasts from the first call that
 // finds it, so it must be called regularly.
-func (c *Comparer) Compare(records iter.Seq2[string, gossip.Digests], now time.Time) (out []api.Difference) {
+func (c *comparer) compare(records iter.Seq2[string, gossip.Digests], now time.Time) (out []api.Difference) {
 	copies := make(map[string]map[string][]api.Copy) // by subject and sum
 	required := make(map[string]bool)
 	for node, digests := range records {
