@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/served"
+	"github.com/drover-lb/drover/controller/specfeed"
 	"github.com/drover-lb/drover/internal/daemon/process"
 )
 
@@ -29,7 +29,7 @@ func newCollector() *collector {
 }
 
 // follow raises the floor, so that collections do not delay a write of the sources that are served, until ctx ends.
-func (c *collector) follow(ctx context.Context, feed *served.Feed) {
+func (c *collector) follow(ctx context.Context, feed *specfeed.Feed) {
 	for {
 		v := feed.Load()
 		c.floor.Store(sourceGarbage(v.Spec))

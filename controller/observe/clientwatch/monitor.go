@@ -19,7 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/observe/handshake"
-	"github.com/drover-lb/drover/controller/served"
+	"github.com/drover-lb/drover/controller/specfeed"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
@@ -45,7 +45,7 @@ type Health interface {
 type Options struct {
 	Node   *cluster.Node
 	Health Health
-	Served *served.Feed
+	Served *specfeed.Feed
 	// Status returns at least the VIPs of the controller.
 	Status func(context.Context) (*controller.Status, error)
 	// Timeouts returns the timeouts of IPVS.

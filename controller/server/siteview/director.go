@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
-	"github.com/drover-lb/drover/controller/served"
+	"github.com/drover-lb/drover/controller/specfeed"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -41,7 +41,7 @@ type Parts struct {
 	Election      *lease.Keeper
 	Membership    *director.Membership
 	Members       *director.Members
-	Served        *served.Feed
+	Served        *specfeed.Feed
 	Controller    *controller.Controller
 	Eligibility   *director.Eligibility
 	Standings     *director.Standings

@@ -10,7 +10,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
-	"github.com/drover-lb/drover/controller/served"
+	"github.com/drover-lb/drover/controller/specfeed"
 )
 
 // membersAge limits how often the events of a mass failure read the members of the cluster.
@@ -19,7 +19,7 @@ const membersAge = 100 * time.Millisecond
 // PlannedWork knows the drains and the announced stops of a site. It is safe for concurrent use.
 type PlannedWork struct {
 	node   *cluster.Node
-	served *served.Feed
+	served *specfeed.Feed
 	stops  plannedwork.Stops
 
 	mu       sync.Mutex // guards what follows
@@ -29,7 +29,7 @@ type PlannedWork struct {
 }
 
 // NewPlannedWork returns the planned work that a node and the specifications in a feed show.
-func NewPlannedWork(node *cluster.Node, feed *served.Feed) *PlannedWork {
+func NewPlannedWork(node *cluster.Node, feed *specfeed.Feed) *PlannedWork {
 	return &PlannedWork{node: node, served: feed}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller/served"
+	"github.com/drover-lb/drover/controller/specfeed"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/listdiff"
 	"github.com/drover-lb/drover/ipvs"
@@ -17,9 +17,9 @@ import (
 // stateTimes records when real servers entered their current states. It only has entries for the services that have changed since the
 // start.
 type stateTimes struct {
-	mu    sync.Mutex      // guards the following fields
-	last  *served.Version // the latest that was processed
-	spec  *spec.Spec      // the latest that the director has passed to its controller while it runs; nil before the first
+	mu    sync.Mutex        // guards the following fields
+	last  *specfeed.Version // the latest that was processed
+	spec  *spec.Spec        // the latest that the director has passed to its controller while it runs; nil before the first
 	times serviceTimes
 }
 

@@ -1,8 +1,8 @@
-// Package served has the specification that a director serves, as a value that its readers load.
+// Package specfeed has the specification that a director serves, as a value that its readers load.
 //
 // The director publishes each specification before its controller gets it. A reader that loads the newest one therefore never sees an older
 // one than the health checks and the kernel have.
-package served
+package specfeed
 
 import (
 	"sync"
