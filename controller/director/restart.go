@@ -86,10 +86,10 @@ func (d *Director) AwaitSpeakerRestart(ctx context.Context) (gossip.RestartTurn,
 
 // contactRestartedVoters refreshes the election whenever a member changes, until ctx ends. The election cannot detect a restart by itself
 // before its next request, and gossip may drop the messages of a new process until it is a member.
-func (d *Director) contactRestartedVoters(ctx context.Context) {
-	members, stop := d.Node.WatchMembers()
+func (c *Cluster) contactRestartedVoters(ctx context.Context) {
+	members, stop := c.Node.WatchMembers()
 	defer stop()
-	for d.Election.Refresh(ctx) == nil {
+	for c.Election.Refresh(ctx) == nil {
 		select {
 		case <-ctx.Done():
 			return

@@ -26,23 +26,23 @@ func subnetsOf(name string) (out []netip.Prefix) {
 
 // syncProblems reports the directors to which this one cannot send connections, because the kernel's multicast does not cross routers. A
 // TTL above 1 implies multicast routing.
-func (d *Director) syncProblems() []problem.Problem {
-	if s := d.Settings.Sync; !s.Enabled || s.TTL > 1 {
+func (c *Cluster) syncProblems() []problem.Problem {
+	if s := c.Settings.Sync; !s.Enabled || s.TTL > 1 {
 		return nil
 	}
 	subnets := make(map[string][]netip.Prefix)
-	others := d.peers.Others()
-	for r, x := range d.peers.Announcements {
-		if _, alive := others[r.Node]; x.Sync != nil && (alive || r.Node == d.Settings.Name) {
+	others := c.peers.Others()
+	for r, x := range c.peers.Announcements {
+		if _, alive := others[r.Node]; x.Sync != nil && (alive || r.Node == c.Settings.Name) {
 			subnets[r.Node] = x.Sync.Subnets
 		}
 	}
 	kind := problem.Remark
-	f, _ := d.store.InForce()
+	f, _ := c.store.InForce()
 	if slices.ContainsFunc(f.Spec.Services, func(s spec.Service) bool { return !s.Everywhere && s.Scheduler != "mh" }) {
 		kind = problem.SyncUnreachable
 	}
-	return kind.Each(separateSubnets(d.Settings.Name, subnets)...)
+	return kind.Each(separateSubnets(c.Settings.Name, subnets)...)
 }
 
 // separateSubnets returns a warning for each director that shares no subnet with self.

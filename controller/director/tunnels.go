@@ -34,16 +34,16 @@ func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
 }
 
 // reportOmittedSources reports source addresses of tunnels that agents do not learn.
-func (d *Director) reportOmittedSources(omitted []netip.Addr) {
+func (c *Cluster) reportOmittedSources(omitted []netip.Addr) {
 	var problems []problem.Problem
 	if len(omitted) > 0 {
 		problems = append(problems, problem.TunnelSources.New(problem.Details{
-			Text:  fmt.Sprintf("real servers reject the tunnels of %s from %v", d.Settings.Name, omitted),
+			Text:  fmt.Sprintf("real servers reject the tunnels of %s from %v", c.Settings.Name, omitted),
 			Cause: fmt.Sprintf("a director announces at most %d source addresses of each family", reroute.MaxTunnelSources),
 			Fix:   "give its IPv4 routes to the servers one src, and remove unused IPv6 addresses from their interfaces"}))
 	}
-	if err := gossip.Report(d.Node, "tunnel-sources", problems...); err != nil {
-		d.log.Warn("failed to report the source addresses of tunnels that exceed the limit", "error", err)
+	if err := gossip.Report(c.Node, "tunnel-sources", problems...); err != nil {
+		c.log.Warn("failed to report the source addresses of tunnels that exceed the limit", "error", err)
 	}
 }
 

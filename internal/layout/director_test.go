@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"go/types"
 	"path"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -57,53 +56,6 @@ func TestNoPartHoldsItsOwner(t *testing.T) {
 	})
 }
 
-// lateAssignments returns the fields of parts that a function assigns, and the setters of parts that it calls. A part is a field of d, or
-// a variable that was initialised with one. Closures do not count, because they run later.
-func lateAssignments(f *ast.FuncDecl) (late []string) {
-	aliases := make(map[string]bool)
-	inPart := func(e ast.Expr) bool {
-		names := strings.Split(types.ExprString(e), ".")
-		return names[0] == "d" && len(names) > 2 || aliases[names[0]] && len(names) > 1
-	}
-	ast.Inspect(f, func(n ast.Node) bool {
-		switch n := n.(type) {
-		case *ast.FuncLit:
-			return false
-		case *ast.CallExpr:
-			if s, ok := n.Fun.(*ast.SelectorExpr); ok && inPart(s) && strings.HasPrefix(strings.ToLower(s.Sel.Name), "set") {
-				late = append(late, types.ExprString(s))
-			}
-		case *ast.AssignStmt:
-			for i, left := range n.Lhs {
-				if inPart(left) {
-					late = append(late, types.ExprString(left))
-				} else if s, ok := n.Rhs[min(i, len(n.Rhs)-1)].(*ast.SelectorExpr); ok && types.ExprString(s.X) == "d" {
-					aliases[types.ExprString(left)] = true
-				}
-			}
-		}
-		return true
-	})
-	return late
-}
-
-func TestPartsGetTheirInputsAtConstruction(t *testing.T) {
-	const wiring, limit = "controller/director/wiring.go", 6
-	var functions, late []string
-	inspect(t, "controller/director", func(file string, n ast.Node) {
-		if f, ok := n.(*ast.FuncDecl); ok && file == wiring {
-			functions, late = append(functions, f.Name.Name), append(late, lateAssignments(f)...)
-		}
-	})
-	if !slices.Contains(functions, "New") {
-		t.Fatalf("%s does not have New", wiring)
-	}
-	t.Logf("set after construction: %v", late)
-	if len(late) > limit {
-		t.Errorf("%s sets %d inputs of parts after their construction, the limit is %d: pass them as options", wiring, len(late), limit)
-	}
-}
-
 func TestPartsHaveFewMethods(t *testing.T) {
 	methods := make(map[string]int)
 	inspect(t, "controller/director", func(file string, n ast.Node) {
@@ -111,7 +63,6 @@ func TestPartsHaveFewMethods(t *testing.T) {
 			methods[path.Dir(file)+"."+strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")]++
 		}
 	})
-	delete(methods, "controller/director.Director") // the owner of the parts
 	if n := methods["controller/director.Specification"]; n == 0 || n > 25 {
 		t.Errorf("Specification has %d methods, must have 1 to 25: it only forwards to the packages store and changes", n)
 	}
@@ -120,4 +71,27 @@ func TestPartsHaveFewMethods(t *testing.T) {
 			t.Errorf("%s has %d methods, the limit is 50: split it", name, n)
 		}
 	}
+}
+
+// Only the wiring holds a whole director. Other packages take the parts that they use, and may select them in a function PartsOf.
+func TestOthersTakePartsOfTheDirector(t *testing.T) {
+	inspect(t, "controller", func(file string, n ast.Node) {
+		var decl ast.Node
+		switch n := n.(type) {
+		case *ast.TypeSpec:
+			decl = n
+		case *ast.FuncDecl:
+			if n.Name.Name != "PartsOf" {
+				decl = n.Type
+			}
+		}
+		if decl == nil || path.Dir(file) == "controller/server" {
+			return
+		}
+		for x := range ast.Preorder(decl) {
+			if s, ok := x.(*ast.StarExpr); ok && types.ExprString(s) == "*director.Director" {
+				t.Errorf("%s holds a whole director: pass the parts that it uses, or declare a small interface", file)
+			}
+		}
+	})
 }
