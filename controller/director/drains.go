@@ -7,8 +7,8 @@ import (
 	"github.com/drover-lb/drover/controller/director/internal/changes"
 )
 
-// NewDrainer returns the part that starts and ends drains, and serves those that other directors forward; see [changes.DrainEditor]. Call it
-// once, before the director runs.
+// NewDrainer returns the part that starts and ends drains, and serves those that other directors forward; see [changes.DrainEditor].
+// Call it once, before the director runs.
 func (s *Specification) NewDrainer(edit changes.DrainEditor) *changes.Drainer {
 	return changes.NewDrainer(s.changes, edit)
 }

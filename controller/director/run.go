@@ -40,7 +40,8 @@ func (d *Director) Run(ctx context.Context, also ...func(context.Context)) error
 
 // run runs the director until ctx ends. It then gives up the groups, stops the controller, and leaves the cluster once the controller has
 // stopped.
-func (d *Director) run(ctx context.Context, also []func(context.Context), stopController context.CancelCauseFunc, ended <-chan struct{}) error {
+func (d *Director) run(ctx context.Context, also []func(context.Context), stopController context.CancelCauseFunc,
+	ended <-chan struct{}) error {
 	defer stopController(nil)
 	defer d.store.Close()
 	requested := ctx

@@ -45,7 +45,8 @@ func TestDirectorWithoutModulesRanksLast(t *testing.T) {
 		w.until(recovery, "d3 takes over", func() bool { return w.holder() == "d3" })
 		w.keepsHolder("d3", 20*time.Second)
 		d := w.director("d3")
-		if got := fmt.Sprint(d.Standings.MissingModules(), d.Standings.Ranking(spec.DefaultGroup, "d3")); got != "map[d1:[ip_vs] d2:[ip_vs_wrr]] [d2 d1]" {
+		got := fmt.Sprint(d.Standings.MissingModules(), d.Standings.Ranking(spec.DefaultGroup, "d3"))
+		if got != "map[d1:[ip_vs] d2:[ip_vs_wrr]] [d2 d1]" {
 			w.t.Errorf("the missing modules and the successors are %s", got)
 		}
 		if !w.director("d1").Standings.NeedsIPVS() || w.director("d2").Standings.NeedsIPVS() {

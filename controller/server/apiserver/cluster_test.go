@@ -81,7 +81,8 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	planned := siteview.NewPlannedWork(member.Node, member.Served)
 	checks := health.New(health.Options{Prober: loopbackProber{}, Log: log,
 		Event: func(e health.Event) { eventLog.Health(e, planned.ExpectsDown) }})
-	o := director.Options{Health: checks, Announce: announcer.AnnounceNow, Offline: true, Table: table.Services, Controller: controller.Options{Kernel: k}}
+	o := director.Options{Health: checks, Announce: announcer.AnnounceNow, Offline: true, Table: table.Services,
+		Controller: controller.Options{Kernel: k}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
 		o.Announce = func(...netip.Addr) {}
@@ -115,7 +116,8 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	s := New(PartsOf(d), eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
 		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
-			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { eventLog.Add(level, "spec", "%s", text) }})})
+			Expand: d.Members.With, Absent: d.AbsentServers,
+			Event: func(level slog.Level, text string) { eventLog.Add(level, "spec", "%s", text) }})})
 	return s
 }
 
@@ -159,7 +161,8 @@ func (s *keyServer) until(state cluster.State) {
 // ask requests an operation on some nodes, or all, and checks the beginning of the response.
 func (s *keyServer) ask(op, key, nodes, want string) {
 	s.t.Helper()
-	status, got := request(s.HandlerWithoutPage(prometheus.NewRegistry()), "POST", "/v1/keys", fmt.Sprintf(`{"op":%q,"key":%q,"nodes":[%s]}`, op, key, nodes))
+	body := fmt.Sprintf(`{"op":%q,"key":%q,"nodes":[%s]}`, op, key, nodes)
+	status, got := request(s.HandlerWithoutPage(prometheus.NewRegistry()), "POST", "/v1/keys", body)
 	if got = fmt.Sprintf("%d %s", status, got); !strings.HasPrefix(got, want) {
 		s.t.Errorf("%s %s:\ngot  %s\nwant %s", op, key, got, want)
 	}

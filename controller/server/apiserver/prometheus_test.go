@@ -27,7 +27,8 @@ func TestPrometheusScrapes(t *testing.T) {
 	reg.MustRegister(collectors.NewGoCollector()) // the response joins these with the series of the services
 	at := nettest.Free(t)
 	runtest.Start(t, func(ctx context.Context) {
-		web.New(web.Options{Kind: "director", Source: d.HandlerWithoutPage(reg), Log: log}).Run(ctx, httpconf.Options{Written: true, Listen: []netip.AddrPort{at}})
+		site := web.New(web.Options{Kind: "director", Source: d.Monitoring(reg), Log: log})
+		site.Run(ctx, httpconf.Options{Written: true, Listen: []netip.AddrPort{at}})
 	})
 	metricstest.Scrape(t, at.String(), `drover_director_service_real_servers`, `"service":"web","state":"in"`)
 }

@@ -47,7 +47,7 @@ func TestSecretsOfDirector(t *testing.T) {
 		"PAGE", filepath.Join(dir, "page")}
 	reg, logger := prometheus.NewRegistry(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	d := apiserver.RunningWithAllParts(t, dir, secrettest.Mark(secrettest.Director, names...), logger, reg)
-	s := serveSite(t, dir, d, d.HandlerWithoutPage(reg), logger)
+	s := serveSite(t, dir, d, d.Monitoring(reg), logger)
 
 	specification := func() string {
 		return secrettest.Mark(sourceDeclaration+secrettest.Services+secrettest.Distribution, names...)

@@ -60,7 +60,8 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 
 // unconfirmed returns the end of an event that names the directors other than done, including unreachable ones; "" if there are none.
 func (s *Server) unconfirmed(done []string) string {
-	directors := slices.DeleteFunc(slices.Clone(s.director.Membership.Directors()), func(name string) bool { return slices.Contains(done, name) })
+	all := s.director.Membership.Directors()
+	directors := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(done, name) })
 	if len(directors) == 0 {
 		return ""
 	}

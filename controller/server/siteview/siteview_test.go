@@ -49,7 +49,8 @@ func standalone(t *testing.T, text string, table ...ipvs.ServiceEntry) *Reader {
 	return New(Options{Director: PartsOf(d), Planned: NewPlannedWork(c.Node, c.Served), Health: checks,
 		Files: hostfiles.New(hostfiles.Options{Node: d.Node, Membership: d.Membership, Specification: d.Specification,
 			ProbeLoad: checks.ProbeLoad, Events: ev, Log: log}),
-		Tickets: keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Active: func() (uint64, bool) { return 1, true }})})
+		Tickets: keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log,
+			Active: func() (uint64, bool) { return 1, true }})})
 }
 
 // whole returns the director whose parts a reader uses.
