@@ -38,7 +38,7 @@ func TestReadme(t *testing.T) {
 	clustertest.WriteKey(t, filepath.Join(filepath.Dir(path), "cluster.key"))
 	for _, text := range doccode.ConfigurationFiles(t, "/etc/drover/director.yaml", 2) {
 		filetest.Write(t, path, text)
-		if _, warnings, err := configcheck.Describe(path); err != nil || len(warnings) > 0 {
+		if _, warnings, err := configcheck.Describe(path, ""); err != nil || len(warnings) > 0 {
 			t.Errorf("%v %v\n%s", err, warnings, text)
 		}
 	}

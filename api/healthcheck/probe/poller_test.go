@@ -65,15 +65,13 @@ func serviceWith(c spec.Check, servers ...netip.AddrPort) *spec.Spec {
 // startEngine runs an engine, and returns it with a function that waits until all real servers have a state.
 func startEngine(t *testing.T, o health.Options, s *spec.Spec) (e *health.Engine, await func() map[ipvs.DestKey]health.Verdict) {
 	t.Helper()
-	viewed := make(chan struct{}, 1000)
-	o.Viewed = func() { viewed <- struct{}{} }
 	e = health.New(o)
 	runtest.Start(t, e.Run)
 	e.SetSpec(s)
 	return e, func() map[ipvs.DestKey]health.Verdict {
 		for {
 			select {
-			case <-viewed:
+			case <-e.Viewed():
 			case <-time.After(30 * time.Second):
 				t.Fatal("no result")
 			}
