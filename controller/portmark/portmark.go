@@ -66,9 +66,6 @@ func (m *Marker) Mark(f *spec.File) (repaired []string, err error) {
 // Repair restores the filters of the last call of Mark. The next call reports what it has repaired, and what it could not.
 func (m *Marker) Repair() { _ = m.withHost(m.filters.Repair) }
 
-// Leave prepares the filters that stay after the process has stopped for a successor of any version.
-func (m *Marker) Leave() error { return m.withHost(m.filters.Leave) }
-
 // withHost calls f if there are filters.
 func (m *Marker) withHost(f func(*tcfilter.Host) error) error {
 	m.mu.Lock()

@@ -85,11 +85,3 @@ func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog
 		}
 	}
 }
-
-// leave prepares the filters that on_stop has kept for the next process.
-func (f *filters) leave(log *slog.Logger) {
-	if err := f.ports.Leave(); err != nil {
-		log.Warn("until the next start, services with several ports get no new connections, and all ports are open at the VIPs of sources",
-			"error", err)
-	}
-}

@@ -5,7 +5,6 @@ import "context"
 // stages returns the order in which the parts of a director start. They stop in reverse order.
 func (d *wiring) stages() stages {
 	return stages{
-		{parts: []part{{release: func() { d.filters.leave(d.Log) }}}},
 		// The fence is removed after the prober's filters, because it may have created the queueing discipline that they share.
 		{parts: []part{{release: d.filters.closeFence}}},
 		// The director needs these parts while it hands its VIPs over, and role hooks run a last time once it has.

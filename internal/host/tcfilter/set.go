@@ -216,27 +216,6 @@ func (s *Set) Repaired() (interfaces []string) {
 	return interfaces
 }
 
-// Leave turns tcx programs into tc filters, and closes the set. A process that stops calls it for the filters that it leaves behind,
-// because its successor may be an older version that knows only tc filters.
-func (s *Set) Leave(h *Host) error {
-	defer s.Close()
-	var errs []error
-	for _, a := range s.attached {
-		k, err := s.hook(h, a.link)
-		if err == nil {
-			if slices.Contains(k.tcx.programs, a.id()) {
-				err = errors.Join(h.addDiscipline(a.link), k.attachTC(a.instance, s.Name+a.instance.source.version))
-			}
-			_, pruneErr := k.pruneTCX(0, a.id())
-			err = errors.Join(err, pruneErr)
-		}
-		if err != nil && !errors.Is(err, unix.ENODEV) {
-			errs = append(errs, fmt.Errorf("failed to leave %s as a tc filter on interface %s: %w", s.Name, a.link.Attrs().Name, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // Close forgets all interfaces, like the end of the process. The filters keep running.
 func (s *Set) Close() {
 	for index := range s.attached {

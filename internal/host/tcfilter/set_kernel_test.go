@@ -131,7 +131,7 @@ func TestSuccessor(t *testing.T) {
 		end  func(*Set, *Host) error
 	}{
 		{"killed", func(s *Set, _ *Host) error { s.Close(); return nil }},
-		{"stopped, or an older version", (*Set).Leave},
+		{"release 0.10, stopped", leaveAsTC},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			h, l := newHost(t)
@@ -150,15 +150,21 @@ func TestSuccessor(t *testing.T) {
 	}
 }
 
-func TestLeaveKeepsOnlyTC(t *testing.T) {
-	h, l := newHost(t)
-	s := &Set{Filter: Ports}
-	must(t, errors.Join(s.Put(h, l, marks), s.Leave(h)))
-	k, err := Ports.hook(h, l)
-	must(t, err)
-	if len(k.tcx.programs) > 0 || len(k.records) > 0 || len(k.filters) != 1 || !k.owns(k.filters[0]) {
-		t.Errorf("tcx programs %v, records %v, tc filters %v", k.tcx.programs, k.records, k.filters)
+// leaveAsTC turns the tcx programs of a set into tc filters, as release 0.10 does when it stops.
+func leaveAsTC(s *Set, h *Host) (err error) {
+	defer s.Close()
+	for _, a := range s.attached {
+		k, hookErr := s.hook(h, a.link)
+		if hookErr != nil {
+			return hookErr
+		}
+		if slices.Contains(k.tcx.programs, a.id()) {
+			err = errors.Join(err, h.addDiscipline(a.link), k.attachTC(a.instance, s.Name+a.instance.source.version))
+		}
+		_, pruneErr := k.pruneTCX(0, a.id())
+		err = errors.Join(err, pruneErr)
 	}
+	return err
 }
 
 // The records disappear with the queueing discipline, but tcx programs do not.
