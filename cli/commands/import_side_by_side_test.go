@@ -181,7 +181,7 @@ func TestImportMatchesOriginalProxy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p, err := proxy.New(f, slog.New(slog.DiscardHandler))
+			p, err := proxy.New(f, nil, slog.New(slog.DiscardHandler))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -306,7 +306,7 @@ func TestPoliciesOfAReplicatedSpecification(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := New(own.With(shared), slog.New(slog.NewTextHandler(t.Output(), nil)))
+	p, err := New(own.With(shared), nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

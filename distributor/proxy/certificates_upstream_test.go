@@ -64,7 +64,7 @@ routes: [{pool: app}]`, at.Port(), cert, server))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := New(f, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	p, err := New(f, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func replaceProxy(t *testing.T, old *Proxy, at, file string) {
 		}
 	})
 	_, port, _ := net.SplitHostPort(at)
-	next, err := Adopt(parse(t, strings.ReplaceAll(file, "PORT", port)), copies, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	next, err := New(parse(t, strings.ReplaceAll(file, "PORT", port)), copies, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,7 @@ func (p *Proxy) useSockets(f *distconf.File, opened sockets) (fresh [][]*loop.Li
 	return fresh, changed
 }
 
-// WithSockets calls f with the file descriptors of all listening sockets, for [Adopt] in another process. They are only valid during the
+// WithSockets calls f with the file descriptors of all listening sockets, for [New] in another process. They are only valid during the
 // call, and there are none after the proxy has stopped accepting connections.
 func (p *Proxy) WithSockets(f func(fds []int)) {
 	p.mu.Lock()

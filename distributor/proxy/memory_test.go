@@ -24,7 +24,7 @@ import (
 // withMemory is like serve, for a process with this many bytes. The heap of the test does not count.
 func withMemory(t *testing.T, available int, file string, changes ...func(*memory)) (*Proxy, string) {
 	at := nettest.Free(t)
-	p, err := New(parse(t, strings.ReplaceAll(file, "PORT", fmt.Sprint(at.Port()))), slog.New(slog.DiscardHandler))
+	p, err := New(parse(t, strings.ReplaceAll(file, "PORT", fmt.Sprint(at.Port()))), nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

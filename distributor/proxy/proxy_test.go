@@ -30,7 +30,7 @@ func run(t testing.TB, file string) (p *Proxy, at string, stop func(), ended <-c
 	t.Helper()
 	port := free(t)
 	at = "127.0.0.1:" + port
-	p, err := New(parse(t, strings.ReplaceAll(file, "PORT", port)), slog.New(slog.NewTextHandler(t.Output(), nil)))
+	p, err := New(parse(t, strings.ReplaceAll(file, "PORT", port)), nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func serveLogged(t *testing.T, file string) (at string, next func() logged) {
 	t.Helper()
 	path, port := filepath.Join(t.TempDir(), "access.json"), free(t)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	p, err := New(parse(t, strings.NewReplacer("PORT", port, "LOG", path).Replace(file)), log)
+	p, err := New(parse(t, strings.NewReplacer("PORT", port, "LOG", path).Replace(file)), nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}

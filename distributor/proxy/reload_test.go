@@ -33,7 +33,7 @@ func TestReloadsAndShutdownLoseNoRequest(t *testing.T) {
 	}
 	a, b := named("a"), named("b")
 	at := nettest.Free(t).String()
-	p, err := New(parse(t, file(at, a)), slog.New(slog.NewTextHandler(t.Output(), nil)))
+	p, err := New(parse(t, file(at, a)), nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestStartWithoutListeners(t *testing.T) {
 	f.Listeners[0].Address = nettest.Free(t)
 	empty := *f
 	empty.Listeners, empty.Routes = nil, nil
-	p, err := New(&empty, slog.New(slog.DiscardHandler))
+	p, err := New(&empty, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ func TestFailuresOfContainerNames(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				works := map[string]string{"a4": "10.0.0.1", "a6": "empty"}
 				s := &scripted{records: works}
-				r := New(slog.New(slog.DiscardHandler), func() {})
+				r := New("", slog.New(slog.DiscardHandler), func() {})
 				r.client = client{
 					hosts:      func(context.Context, string) []netip.Addr { return nil },
 					candidates: func(string) []string { return []string{source} },

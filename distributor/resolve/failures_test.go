@@ -94,7 +94,7 @@ func TestFailures(t *testing.T) {
 }
 
 func resolverOf(t *testing.T, s *scripted) *Resolver {
-	r := New(slog.New(slog.DiscardHandler), func() {})
+	r := New("", slog.New(slog.DiscardHandler), func() {})
 	r.client = client{
 		hosts:      func(context.Context, string) []netip.Addr { return nil },
 		candidates: func(string) []string { return []string{"app.a.", "app.b."} },

@@ -70,11 +70,9 @@ type name struct {
 	presumed   bool      // missing is only due to failures; see [known.mayBeContainer]
 }
 
-// New returns a Resolver that calls changed whenever the result for a name changes.
-func New(log *slog.Logger, changed func()) *Resolver { return NewAt("", log, changed) }
-
-// NewAt is like [New], but queries the name server at an address and port. If that is empty, it uses the servers in /etc/resolv.conf.
-func NewAt(server string, log *slog.Logger, changed func()) *Resolver {
+// New returns a Resolver that calls changed whenever the result for a name changes. It queries the name server at an address and port,
+// or the servers in /etc/resolv.conf if that is empty.
+func New(server string, log *slog.Logger, changed func()) *Resolver {
 	return &Resolver{log: log, changed: changed, client: system(server), names: map[string]*name{}}
 }
 

@@ -107,7 +107,7 @@ func texts(list []netip.Addr) (out []string) {
 func TestNamesAreResolvedAgain(t *testing.T) {
 	z := &zone{ttl: 1}
 	changed := make(chan struct{}, 100)
-	r := New(slog.New(slog.NewTextHandler(t.Output(), nil)), func() { changed <- struct{}{} })
+	r := New("", slog.New(slog.NewTextHandler(t.Output(), nil)), func() { changed <- struct{}{} })
 	r.client = system(z.serve(t))
 	ctx, stop := context.WithCancel(t.Context())
 	z.set("192.0.2.1")

@@ -10,7 +10,7 @@ import (
 
 func TestRestoredAddressesOutlastAnOutage(t *testing.T) {
 	addresses, release := []netip.Addr{netip.MustParseAddr("192.0.2.1")}, make(chan struct{})
-	r := New(slog.New(slog.DiscardHandler), func() {})
+	r := New("", slog.New(slog.DiscardHandler), func() {})
 	r.client = client{
 		hosts:      func(context.Context, string) []netip.Addr { return nil },
 		candidates: func(host string) []string { return []string{host + "."} },

@@ -46,7 +46,7 @@ routes: [{name: all, pool: app}]
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := proxy.New(f, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	p, err := proxy.New(f, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ routes: [{pool: app}]
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
-	p, err := proxy.New(f, log)
+	p, err := proxy.New(f, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}

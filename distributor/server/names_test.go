@@ -74,7 +74,7 @@ func TestRemovedAddressesStayRemovedAfterAnUpgrade(t *testing.T) {
 	f, _ := resolvedPool(t, "", firstAddress)
 	inUse, _ := addressesInUse(f, map[string]resolve.Result{"app.test.": {MissingSince: time.Now()}, "gone.": {MissingSince: time.Now()}})
 	state, _ := json.Marshal(inheritance{Retained: inUse})
-	next := &site{events: new(routes.EventLog), names: resolve.New(nil, nil)}
+	next := &site{events: new(routes.EventLog), names: resolve.New("", nil, nil)}
 	if err := next.inherit(state); err != nil {
 		t.Fatal(err)
 	}

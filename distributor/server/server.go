@@ -149,7 +149,7 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 		}
 	}
 	s.lasting, s.exclusive = newGroup(context.WithoutCancel(ctx)), newGroup(ctx)
-	s.names = resolve.NewAt(nameServer, o.Log, func() { wakeup.Signal(s.renamed) })
+	s.names = resolve.New(nameServer, o.Log, func() { wakeup.Signal(s.renamed) })
 	s.checks = health.New(s.lasting.ctx, probe, o.Log)
 	return s, nil
 }
@@ -207,7 +207,7 @@ func (s *site) openProxy() (err error) {
 		s.checks.Use(f, func(int, int, bool) {})
 		s.checks.Await(ctx)
 	}
-	s.proxy, err = proxy.Adopt(f, inherited, s.Log)
+	s.proxy, err = proxy.New(f, inherited, s.Log)
 	if d := s.distribution.Load(); err != nil && s.upgrades.Previous == nil && s.working.differsFrom(d) && s.useLastWorking() {
 		s.reject(d.Version, err)
 		s.awaitNames()

@@ -271,7 +271,7 @@ func (p oldProxy) start(t *testing.T, text string) {
 func (p oldProxy) startImport(t *testing.T, text string) {
 	f, log := importtest.Import(t, p.read, text).File, slog.New(slog.NewTextHandler(t.Output(), nil))
 	f.Distributor.Threads = 1
-	d, err := proxy.New(f, log)
+	d, err := proxy.New(f, nil, log)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -194,7 +194,7 @@ func runNew(t *testing.T, s *proxymodel.Site, requests []request) ([]byte, []out
 		return text, nil, err
 	}
 	f.Distributor.Threads = 1
-	p, err := proxy.New(f, slog.New(slog.DiscardHandler))
+	p, err := proxy.New(f, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return text, nil, err
 	}
