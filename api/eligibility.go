@@ -17,7 +17,7 @@ func (g *Group) WhyStandby(node string) string {
 
 // Ineligibility returns why a director cannot be active for a group; the text is empty if it can.
 func (m *Member) Ineligibility(group string) gossip.Ineligibility {
-	return gossip.IneligibilityOf(m.Ineligible, m.Unfit, group)
+	return m.Ineligible[group]
 }
 
 // Absence describes why a node is not alive.

@@ -125,7 +125,9 @@ var siteCases = []struct {
 	{"two holders briefly", func(s *Site) { s.Cluster.Groups[0].Rivals = []api.Rival{{Name: "d2"}} }, "degraded handover"},
 	{"another host claims the VIP", func(s *Site) { s.Cluster.Claims = []api.Claim{{Seconds: 1}} }, "degraded vip_claimed"},
 	{"the standby was stopped", func(s *Site) { s.Cluster.Members[1].State = "left" }, "degraded standby_unavailable quorum_at_risk"},
-	{"the standby is not eligible", func(s *Site) { s.Cluster.Members[1].Unfit = map[string]string{"default": "maintenance"} },
+	{"the standby is not eligible", func(s *Site) {
+		s.Cluster.Members[1].Ineligible = map[string]gossip.Ineligibility{"default": {Code: gossip.InMaintenance, Text: "maintenance"}}
+	},
 		"degraded standby_unavailable"},
 	{"the witness has failed", func(s *Site) { s.Cluster.Members[2].State = "failed" }, "degraded quorum_at_risk"},
 	{"a voter with another lease", func(s *Site) { s.Cluster.Groups[0].Votes = []api.Vote{{Voter: "w", Code: "other_settings"}} },

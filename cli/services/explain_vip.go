@@ -56,7 +56,7 @@ func ExplainVIP(c *api.Cluster, g *api.Group, vip string) string {
 		case m.Role != "director" || m.Name == g.Active:
 		case m.State != "alive":
 			fmt.Fprintf(&b, "  - %s cannot take over, because %s\n", m.Name, m.Absence())
-		case m.Unfit[g.Name] != "":
+		case m.Ineligible[g.Name].Text != "":
 			fmt.Fprintf(&b, "  - %s\n", m.Ineligibility(g.Name).Sentence(m.Name))
 		case m.Name == c.Node && !g.Eligible && g.Reason != "":
 			fmt.Fprintf(&b, "  - %s\n", g.Ineligibility().Sentence(m.Name))

@@ -1,7 +1,5 @@
 package gossip
 
-import "strings"
-
 // Ineligibility is the reason why a director cannot be active for a group.
 type Ineligibility struct {
 	Code Code   `json:"code,omitempty"`
@@ -27,16 +25,3 @@ func (x Ineligibility) Sentence(director string) string {
 
 // UnfitPrefix begins the values of [Director.Unfit].
 const UnfitPrefix = "not eligible: "
-
-// IneligibilityOf returns why a director cannot be active for a group, from the fields Ineligible and Unfit that it announces; the text is
-// empty if it can. Releases without codes only announce Unfit.
-func IneligibilityOf(ineligible map[string]Ineligibility, unfit map[string]string, group string) Ineligibility {
-	if why := ineligible[group]; why.Text != "" {
-		return why
-	}
-	why := Ineligibility{Text: strings.TrimPrefix(unfit[group], UnfitPrefix)}
-	if why.Text == "maintenance" {
-		why.Code = InMaintenance
-	}
-	return why
-}

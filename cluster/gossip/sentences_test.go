@@ -6,20 +6,12 @@ import (
 )
 
 func TestIneligibilitySentence(t *testing.T) {
-	coded := func(code Code, text string) map[string]Ineligibility {
-		return map[string]Ineligibility{"g": {code, text}}
-	}
-	for _, tc := range []struct {
-		ineligible  map[string]Ineligibility
-		unfit, want string
-	}{
-		{coded(InMaintenance, "in other words"), "ignored", "d2 is in maintenance"},
-		{coded(HostFault, "eth0 is down"), "ignored", "d2 is not eligible because eth0 is down"},
-		{nil, "not eligible: maintenance", "d2 is in maintenance"}, // from a release without codes
-		{nil, "not eligible: eth0 is down", "d2 is not eligible because eth0 is down"},
+	for want, why := range map[string]Ineligibility{
+		"d2 is in maintenance":                    {InMaintenance, "in other words"},
+		"d2 is not eligible because eth0 is down": {HostFault, "eth0 is down"},
 	} {
-		if got := IneligibilityOf(tc.ineligible, map[string]string{"g": tc.unfit}, "g").Sentence("d2"); got != tc.want {
-			t.Errorf("got %q, want %q", got, tc.want)
+		if got := why.Sentence("d2"); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

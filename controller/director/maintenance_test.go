@@ -29,7 +29,7 @@ func TestLastDirectorRejectsMaintenance(t *testing.T) {
 				t.Errorf("not eligible: %q", why(t, d))
 			}
 		}
-		announce(gossip.Director{Unfit: map[string]string{"default": "not eligible: maintenance"}})
+		announce(gossip.Director{Ineligible: inMaintenance("default")})
 		enter("no other director could take group default: d2 (maintenance)")
 		announce(gossip.Director{}) // it enters maintenance at the same moment, and does not take the group
 		enter("no other director has taken group default within")

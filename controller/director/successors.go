@@ -57,7 +57,7 @@ func (s *Standings) candidates(group, except string) (out []candidate) {
 	m, trackers, holder := s.peers.Membership(), s.peers.Trackers(), s.peers.Alive()[except]
 	trackers[s.o.Name] = s.ownTrackers()
 	for r, x := range s.peers.Announcements {
-		if _, unfit := x.Unfit[group]; unfit || r.State != cluster.Alive || r.Node == except {
+		if _, unfit := x.Ineligible[group]; unfit || r.State != cluster.Alive || r.Node == except {
 			continue
 		}
 		t, fewer := trackers[r.Node], s.o.Sync.Enabled && !KnowsConnections(x.Conns, holder.Conns)

@@ -28,7 +28,6 @@ var mechanisms = []struct {
 	{`%s,? and %d more|"%d more"`, "internal/phrase", nil},
 	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},
 	{`Unmarshal\((r|record)\.Value|gossip\.Decoded\[`, "cluster/gossip", nil},
-	{`\.Unfit\[(p\.)?group\]`, "controller/director/successors.go", nil},
 }
 
 func TestMechanismsExistOnce(t *testing.T) {
