@@ -29,7 +29,6 @@ func (p *SourceParser) Parse(name string, content []byte, within *Source) (*File
 }
 
 // resetComment gives the services with on_fail: weight_0 the value remove_if_lost. Stored sources have it.
-// Remnant of 0.10: its drover-kubernetes writes this comment instead of the value.
 const resetComment = "# drover-weight-0: remove_if_lost\n"
 
 func hasLeadingComment(content []byte, comment string) bool {

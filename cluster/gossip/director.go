@@ -41,7 +41,7 @@ type Director struct {
 	DrainAges map[int64]float64 `json:"drain_ages,omitempty"`
 	// Cluster is the ID of its cluster, once that is final.
 	Cluster election.ClusterID `json:"cluster,omitzero"`
-	// Keys has the keys of the specification that it supports and that earlier releases lack.
+	// Remnant of 0.10: it reads the supported keys of the specification here and in [KeysRecord], instead of comparing versions.
 	Keys []string `json:"keys,omitempty"`
 	// StorageError is the reason why the disk does not accept changes of the specification.
 	StorageError string `json:"storage_error,omitempty"`

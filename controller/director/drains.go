@@ -13,9 +13,6 @@ func (s *Specification) NewDrainer(edit changes.DrainEditor) *changes.Drainer {
 	return changes.NewDrainer(s.changes, edit)
 }
 
-// DrainsByNode reports whether all nodes support [spec.Service].DrainedMembers.
-func (s *Specification) DrainsByNode() bool { return s.changes.SupportsDrainedMembers() }
-
 // drainAges returns how long the drains that this director counts have lasted, in seconds, by the Unix times at which they were requested.
 func drainAges(list []directorstatus.DrainStatus) map[int64]float64 {
 	out := make(map[int64]float64)

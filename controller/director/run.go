@@ -57,7 +57,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	if !d.Settings.Standalone {
 		deep.Go(func() error { d.splitMemory.Run(rest); return nil })
 		deep.Go(func() error { d.splits.Run(rest); return nil })
-		also = append(also, d.crossCheck.Run)
+		also = append(also, d.crossCheck.Run, d.keys.Run)
 	}
 	if !d.simulated {
 		deep.Go(func() error { return d.vips.watcher.Run(rest) })

@@ -186,7 +186,7 @@ func (m *member) announce(d gossip.Distributing) error {
 		return nil
 	}
 	if m.announced.Engine == "" { // the first announcement
-		if err := gossip.KeysRecord.Publish(m.node, speckeys.All()); err != nil {
+		if err := gossip.KeysRecord.Publish(m.node, speckeys.Announced); err != nil {
 			return err
 		}
 	}

@@ -22,12 +22,23 @@ func Join(t *testing.T, net *clustertest.Network, name string, role cluster.Role
 }
 
 // JoinWith is like Join, and calls a function that prepares the node before it runs, for example to register handlers.
-func JoinWith(t *testing.T, net *clustertest.Network, name string, role cluster.Role, prepare func(*cluster.Node), seeds ...string) (n *cluster.Node, stop func()) {
+func JoinWith(t *testing.T, net *clustertest.Network, name string, role cluster.Role, prepare func(*cluster.Node),
+	seeds ...string) (n *cluster.Node, stop func()) {
 	t.Helper()
-	n, err := cluster.New(cluster.Options{
-		Name: name, Role: role, Label: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Keys: [][]byte{Key},
-		Transport: net.Host(name), Seeds: seeds, Log: slog.New(slog.DiscardHandler),
-	})
+	return join(t, net, cluster.Options{Name: name, Role: role, Seeds: seeds}, prepare)
+}
+
+// JoinVersion is like Join, for a node that runs a version of Drover.
+func JoinVersion(t *testing.T, net *clustertest.Network, name string, role cluster.Role, version, seed string) (*cluster.Node, func()) {
+	t.Helper()
+	return join(t, net, cluster.Options{Name: name, Role: role, Seeds: []string{seed}, Version: version}, func(*cluster.Node) {})
+}
+
+func join(t *testing.T, net *clustertest.Network, o cluster.Options, prepare func(*cluster.Node)) (n *cluster.Node, stop func()) {
+	t.Helper()
+	o.Label, o.Bind, o.Keys = "test", netip.MustParseAddrPort("127.0.0.1:0"), [][]byte{Key}
+	o.Transport, o.Log = net.Host(o.Name), slog.New(slog.DiscardHandler)
+	n, err := cluster.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +49,7 @@ func JoinWith(t *testing.T, net *clustertest.Network, name string, role cluster.
 	stop = func() {
 		cancel()
 		if err := <-done; err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: %v", o.Name, err)
 		}
 		done <- nil
 	}

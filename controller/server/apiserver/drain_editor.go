@@ -42,7 +42,6 @@ func (e drainEditor) edit(ctx context.Context, order json.RawMessage, ch *admin.
 		return nil, err
 	}
 	q := drains.NewRequest(&o.Drain)
-	q.ByNode = e.spec.DrainsByNode()
 	how, err := q.Edit(ctx, e, cluster.Members, doc)
 	if err != nil {
 		return nil, err

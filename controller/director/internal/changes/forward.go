@@ -82,7 +82,7 @@ func (s *Sequencer) attempt(ctx context.Context, q request) (out *admin.Changed,
 	switch {
 	case err == nil:
 		out, again, err = decodeForwarded(answer)
-		if e, ok := errors.AsType[*admin.Error](err); ok && e.Status == http.StatusBadRequest && q.Source == "" {
+		if e, ok := errors.AsType[*admin.Error](err); ok && e.Status == http.StatusBadRequest {
 			// An older director reports a new key as unknown, without the fix.
 			err = cmp.Or(s.rejectNewKeys(&q, &draft{content: []byte(q.Change.Content)}), err)
 		}

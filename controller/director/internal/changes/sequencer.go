@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/director/internal/keygate"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
 	"github.com/drover-lb/drover/controller/director/internal/store"
 	"github.com/drover-lb/drover/controller/health"
@@ -23,6 +24,7 @@ type Options struct {
 	Settings *clusterconf.Options
 	Node     *cluster.Node
 	Peers    *peers.Peers
+	Keys     *keygate.Gate
 	Path     string                                             // of this director's file
 	Health   *health.Engine                                     // nil: no server has results
 	Event    func(level slog.Level, format string, args ...any) // must not block
