@@ -23,14 +23,6 @@ type Syncer interface {
 	ProbeSync(ctx context.Context, d ipvs.Daemon, heartbeat bool) (received bool, err error)
 }
 
-// SyncMode selects the sync daemons that run.
-type SyncMode string
-
-const (
-	// SyncBoth: both run always.
-	SyncBoth SyncMode = "both"
-)
-
 // Defaults of Sync. All except the length equal the defaults of the kernel.
 const (
 	DefaultSyncPort = 8848 // IP_VS_SYNC_PORT in net/netfilter/ipvs/ip_vs_sync.c
@@ -58,7 +50,6 @@ type Sync struct {
 	Port      uint16     // default DefaultSyncPort
 	TTL       uint8      // default DefaultSyncTTL
 	MaxLen    uint16     // bytes of a message; default DefaultSyncMaxLen, and more while the site is busy
-	Mode      SyncMode
 }
 
 // syncDaemon returns the configuration of the master daemon.

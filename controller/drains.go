@@ -101,10 +101,6 @@ func (d *drains) released(service ipvs.Key, server ipvs.DestKey) bool {
 	return len(d.requested) > 0 && d.requested[k] && d.verdicts[k].Remove
 }
 
-// DrainEvent is a step of the drain of a real server: State is serving, draining, drained or expired, and Bad means that connections were left.
-// Existing programs require a separate type.
-type DrainEvent health.Event
-
 // ages returns how long drains have lasted according to the active director, by the times at which they were requested; nil if unknown.
 func (t *table) ages() map[int64]time.Duration {
 	if t.opts.DrainAges == nil || len(t.drains.requested) == 0 {
@@ -280,7 +276,7 @@ func (r roleSet) countsSince(s *spec.Service, groups map[netip.Addr]string) time
 func (t *table) reportDrain(s *spec.Service, r *spec.RealServer, before drain.Record, old, v drain.Verdict, counts, now time.Time) {
 	report := func(bad bool, format string, args ...any) {
 		text := fmt.Sprintf(format, append([]any{s.Name + "/" + r.Name}, args...)...)
-		t.opts.Drained(DrainEvent{Service: s.Name, Server: r.Name, State: v.State.String(), Text: text, Bad: bad})
+		t.opts.Drained(health.Event{Service: s.Name, Server: r.Name, State: v.State.String(), Text: text, Bad: bad})
 	}
 	if v.State == drain.Serving {
 		report(false, "%s is no longer drained, after %s", now.Sub(before.Since).Round(time.Second))

@@ -87,41 +87,12 @@ func (c comparison) Settle(recount bool) (conntable.Result, error) {
 	return result, err
 }
 
-// ReconcileConnections is [Controller.CompareConnections] for complete lists.
-func (c *Controller) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (conntable.Result, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	x := c.CompareConnections(ctx, true)
-	result, err := x.Add(ev)
-	if err != nil {
-		return result, err
-	}
-	settled, err := x.Settle(false)
-	result.Merge(settled)
-	if err == nil && ev.Recount {
-		_, err = x.Settle(true)
-	}
-	return result, err
-}
-
 // EachConnection lists the kernel's table of connections for another director; see [conntable.Table.Each].
 func (c *Controller) EachConnection(ctx context.Context, urgent bool, visit func([]conntable.Entry) error) (inexact bool, err error) {
 	if !c.table.hasServices() {
 		return false, nil
 	}
 	return c.groups.connectionTable().Each(ctx, urgent, visit)
-}
-
-// Connections returns the entries of [Controller.EachConnection].
-//
-// Deprecated: use EachConnection, which needs no memory for the list.
-// An entry can appear twice.
-func (c *Controller) Connections(ctx context.Context) (out []conntable.Entry, err error) {
-	_, err = c.EachConnection(ctx, true, func(entries []conntable.Entry) error {
-		out = append(out, entries...)
-		return nil
-	})
-	return out, err
 }
 
 // SuppressResets keeps this host from resetting unknown connections to the VIPs of a group for the next few seconds.

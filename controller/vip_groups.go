@@ -114,7 +114,7 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 
 		awaitsBackup: make(map[string]bool),
 	}
-	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil, Both: opts.Sync != nil && opts.Sync.Mode == SyncBoth,
+	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil,
 		Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log, Successor: opts.Witnesses})
 	g.vips.save, g.vips.renewed, g.vips.added = g.save, m.renewed, g.announce
 	g.vips.saveLater, g.vips.clustered = opts.clustered(), opts.clustered()

@@ -2,7 +2,9 @@ package conntable
 
 import (
 	"context"
+	"maps"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,7 +43,7 @@ func correctedLife(t *testing.T, table *Table, ev *Evidence) time.Duration {
 	t.Helper()
 	table.Route = func(Entry) (Route, bool) { return Route{Forward: ipvs.DirectRoute}, true }
 	table.Reader = NewReader(table.Kernel)
-	list, err := table.Corrections(t.Context(), ev)
+	list, err := table.corrections(t.Context(), ev)
 	if err != nil || len(list) > 1 {
 		t.Fatalf("%+v, %v", list, err)
 	}
@@ -199,4 +201,26 @@ func TestScheduledConnectionsAreOnlyBoundWithAnAgent(t *testing.T) {
 			}
 		})
 	}
+}
+
+// corrections returns what complete lists would change in the table.
+func (t *Table) corrections(ctx context.Context, ev *Evidence) (out []Correction, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c := NewComparison(ctx, func() *Table { return t }, nil, true)
+	latest := make(map[key]Correction)
+	c.send = func(_ *Table, list []Correction) error {
+		for _, x := range list {
+			x.New = x.New || latest[x.key()].New
+			latest[x.key()] = x
+		}
+		return nil
+	}
+	if _, err := c.Add(ev); err != nil {
+		return nil, err
+	}
+	if _, err := c.awaitReading(true, endlessPatience); err != nil {
+		return nil, err
+	}
+	return slices.Collect(maps.Values(latest)), nil
 }

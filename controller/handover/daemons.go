@@ -34,7 +34,7 @@ const (
 // wanted returns the daemons that should run, the master first.
 func (h *Handover) wanted(f *Facts) (out []ipvs.Daemon) {
 	d := f.Daemon
-	both := h.o.Both || f.Both || time.Now().Before(h.lingerUntil)
+	both := f.Both || time.Now().Before(h.lingerUntil)
 	if len(f.Active) > 0 || both {
 		out = append(out, d)
 	}

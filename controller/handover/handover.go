@@ -99,7 +99,6 @@ func (f *Facts) in(groups []string) map[netip.Addr]bool {
 // Options configures a Handover.
 type Options struct {
 	Sync   bool // synchronise connections; without it there is little to do
-	Both   bool // always run both sync daemons, regardless of the roles
 	Kernel Kernel
 	Fence  Fence // nil: none
 	Loop   Loop
@@ -130,8 +129,6 @@ type Handover struct {
 	handoffs     map[string]*handoff
 	// sent has the states that were sent to the new holder, whose information is newer since.
 	sent map[connection]string
-	// waiting has the connections that Adopt got for servers that were not in the table.
-	waiting []ServerConnection
 }
 
 // New returns a Handover without pending work.
@@ -171,7 +168,7 @@ func (h *Handover) Overlap(group string) {
 	if !h.o.Sync {
 		return
 	}
-	h.lingerUntil, h.waiting = time.Now().Add(OverlapFor), nil
+	h.lingerUntil = time.Now().Add(OverlapFor)
 	h.Linger.Reset(OverlapFor)
 	h.Hush(group)
 }

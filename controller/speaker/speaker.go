@@ -23,12 +23,7 @@ const Patience = 10 * time.Second
 const MaxConfig = 4 << 20
 
 // Config is everything that a speaker needs to know.
-type Config = Order
-
-// Order is the former name of Config. It remains the defined type so that the API of package sessions is unchanged.
-//
-// Deprecated: use [Config].
-type Order struct {
+type Config struct {
 	AS       uint32     `json:"as"`
 	RouterID netip.Addr `json:"router_id"`
 	// DerivedRouterID is set if the settings have no router id. A speaker with sessions then keeps theirs, as a new one would end them.

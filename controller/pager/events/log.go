@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/routes"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -116,8 +115,8 @@ func (e *Log) After(ctx context.Context, seq uint64) []admin.Event { return e.st
 func (e *Log) All() []admin.Event { return e.stored.All() }
 
 // Drained adds an event for the progress of a drain.
-func (e *Log) Drained(d controller.DrainEvent) {
-	e.putServer(notifyconf.Drain, d.Text, health.Event(d), true)
+func (e *Log) Drained(d health.Event) {
+	e.putServer(notifyconf.Drain, d.Text, d, true)
 }
 
 // Health adds an event for a change of a real server's health or weight. The first result after the start

@@ -23,7 +23,6 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/notify"
@@ -34,7 +33,7 @@ func TestSeenByAll(t *testing.T) {
 	ev := NewLog(slog.New(slog.DiscardHandler))
 	ev.Health(health.Event{Service: "web", Server: "web1", Bad: true}, unplanned)
 	ev.Health(health.Event{Service: "web", Server: "web1", Weight: true}, unplanned)
-	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1"})
+	ev.Drained(health.Event{Service: "web", Server: "web1"})
 	ev.Send(notify.Event{Kind: notifyconf.Health, Server: "web1", Text: "x"})
 	ev.sinkProblem(slog.LevelError, "ops", "x")
 	for _, kind := range []string{notifyconf.Role, notifyconf.Tracker, notifyconf.Conflict, notifyconf.Gossip, notifyconf.Spec, notifyconf.Late} {
@@ -97,7 +96,7 @@ func TestNotifications(t *testing.T) {
 	ev.Health(health.Event{Service: "web", Server: "web2", State: "down", Text: "is down: no answer", Bad: true, First: true}, unplanned)
 	ev.Health(health.Event{Service: "web", Text: "the sorry server answers", Bad: true}, unplanned)
 	ev.Add(slog.LevelInfo, "zero", "counters reset") // not among the events of the sink
-	ev.Drained(controller.DrainEvent{Service: "web", Server: "web1", State: "expired", Text: "web/web1: 3 connections left", Bad: true})
+	ev.Drained(health.Event{Service: "web", Server: "web1", State: "expired", Text: "web/web1: 3 connections left", Bad: true})
 	ev.Add(slog.LevelError, "reload", "line\nbreak")
 	for _, want := range []map[string]string{
 		{"kind": "health", "level": "warn", "service": "web", "server": "web2", "state": "down", "text": "web: web2 is down: no answer"},

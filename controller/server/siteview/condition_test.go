@@ -57,7 +57,8 @@ func (x *situation) report(t *testing.T) api.Server {
 	svc := &f.Spec.Services[0]
 	r := &svc.RealServers[0]
 	results := health.View{svc.Key: {Sorry: x.sorry, Servers: map[ipvs.DestKey]health.Verdict{r.DestKey: x.verdict}}}
-	table, counters, status := health.Want(&f.Spec, results, plan.Want(&f.Spec)), map[string]*serverCounters{}, new(controller.Status)
+	checked := health.Table{Spec: &f.Spec, View: results, Have: new(plan.Want(&f.Spec))}
+	table, counters, status := checked.Wanted(), map[string]*serverCounters{}, new(controller.Status)
 	entry := table.Find(svc.Key).Find(r.DestKey)
 	if entry != nil {
 		counters[r.DestKey.String()] = &serverCounters{Weight: entry.Weight}

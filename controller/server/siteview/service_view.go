@@ -128,9 +128,6 @@ func trafficOf(s *ipvs.Stats) api.Traffic {
 	return api.Traffic{Connections: s.Connections, InPackets: s.InPackets, OutPackets: s.OutPackets, InBytes: s.InBytes, OutBytes: s.OutBytes}
 }
 
-// services returns the state of each service, in the order of the specification.
-func (v *view) services() []api.Service { return collect(v.eachService) }
-
 // eachService calls f with the state of each service, in the order of the specification. The next call reuses the memory of the service
 // and of its list of real servers.
 func (v *view) eachService(f func(*api.Service)) {

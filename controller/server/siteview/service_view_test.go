@@ -337,3 +337,6 @@ func TestAdviceForRefusedCheckOfOwnAddress(t *testing.T) {
 		t.Errorf("for a check of another port: %q", got)
 	}
 }
+
+// services returns the state of each service, in the order of the specification.
+func (v *view) services() []api.Service { return collect(v.eachService) }
