@@ -171,18 +171,11 @@ func nextStep(h *gossip.Handover, st *election.Status, self, group, noSuccessor 
 	return askOther, st.Holder, nil
 }
 
-// forwarded is a handover request for another director.
-type forwarded struct {
-	gossip.Handover
-	// Outcomes asks for an unknown outcome as a response with its text. Only releases up to 0.7 read it.
-	Outcomes bool `json:"outcomes,omitempty"`
-}
-
 // responseTime is left for the response to a forwarded handover.
 const responseTime = 250 * time.Millisecond
 
 // handoverCall has an empty response, or the text of an error with an unknown outcome.
-const handoverCall = gossip.Call[forwarded, []byte](gossip.KindHandover)
+const handoverCall = gossip.Call[gossip.Handover, []byte](gossip.KindHandover)
 
 // forward sends a handover request to another director.
 func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) error {
@@ -193,7 +186,7 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 		}
 		return fmt.Errorf("director %s %s", node, state)
 	}
-	b, err := handoverCall.Ask(ctx, r.node, node, forwarded{h, true})
+	b, err := handoverCall.Ask(ctx, r.node, node, h)
 	if remote, ok := errors.AsType[*cluster.RemoteError](err); ok {
 		return errors.New(remote.Text) // the errors of serveHandover name the director that they are about
 	}
@@ -207,7 +200,7 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 }
 
 // serveHandover carries out a handover for another director.
-func (r *Roles) serveHandover(ctx context.Context, from string, h forwarded) ([]byte, error) {
+func (r *Roles) serveHandover(ctx context.Context, from string, h gossip.Handover) ([]byte, error) {
 	if err := r.peers.Admit(from); err != nil {
 		return nil, fmt.Errorf("%s rejects the handover: %w", r.o.Name, err)
 	}
@@ -218,7 +211,7 @@ func (r *Roles) serveHandover(ctx context.Context, from string, h forwarded) ([]
 		ctx, cancel = context.WithDeadlineCause(ctx, deadline.Add(-responseTime), r.lateError())
 		defer cancel()
 	}
-	err := r.Handover(ctx, h.Handover)
+	err := r.Handover(ctx, h)
 	if e, ok := errors.AsType[*admin.Error](err); ok && e.Outcome == admin.Unknown {
 		return []byte(e.Text), nil
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
-// A stored change has one text, which directors of earlier releases print as it is. Invisible characters therefore separate the parts of a
-// note. [phrase.Line] removes them from the texts of users.
+// A stored change has one text, so invisible characters separate the parts of a note.
+// [phrase.Line] removes them from the texts of users.
 const (
 	messageMark = "\u2063"
 	drainMark   = "\u2064"

@@ -22,14 +22,13 @@ type desk struct {
 	tracker *tracker
 	courier *courier
 	peers   map[string]peer
-	legacy  legacyKeys
 	sender  string // as of the last evaluation
 	stalled bool
 }
 
 func newDesk(self string, sinks Sinks) *desk {
 	l := newLedger(self)
-	return &desk{ledger: l, tracker: newTracker(l), courier: newCourier(l, sinks), legacy: make(legacyKeys)}
+	return &desk{ledger: l, tracker: newTracker(l), courier: newCourier(l, sinks)}
 }
 
 // receive merges the records of the other directors. Those of a director that may be cut off only count while this one may be, too.
@@ -56,20 +55,10 @@ func (d *desk) evaluate(s *Site) {
 		}
 	}
 	r := following
-	_, replicates := d.peers[d.sender]
-	isLegacy := !replicates && d.sender != d.ledger.self
 	if d.sender == d.ledger.self {
 		r = sending
-	} else if isLegacy && d.standbysBefore(func(peer) bool { return true }) == 0 {
-		r = ending
 	}
 	d.tracker.step(s, r)
-	if isLegacy && hostsOf(s.Cluster).alive(d.sender) {
-		d.legacy.note(d.sender, d.tracker.entries, s.Time)
-	}
-	if len(d.legacy) > 0 {
-		d.endLegacyKeys(s)
-	}
 }
 
 // chooseSender returns the director that decides about incidents: the one that is active for the first group, or otherwise the first live

@@ -37,7 +37,6 @@ type director struct {
 	rejected  bool // its sink drops events
 	published *gossip.Incidents
 	started   time.Time
-	legacy    bool // it is of release 0.9, and does nothing here
 }
 
 func (d *director) IncidentSinks() map[string]slog.Level {
@@ -92,7 +91,7 @@ func (s *site) start(d *director, file []byte) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	d.desk, d.queue, d.started, d.legacy = newDesk(d.name, d), nil, s.now, false
+	d.desk, d.queue, d.started = newDesk(d.name, d), nil, s.now
 	d.restore(stored, s.now)
 }
 
@@ -185,7 +184,7 @@ func (s *site) run(seconds int, problems ...problem.Problem) {
 }
 
 func (s *site) step(d, other *director, survey Site) {
-	if d.legacy || slices.Contains(s.failed, d.name) {
+	if slices.Contains(s.failed, d.name) {
 		return
 	}
 	peers := maps.Clone(d.peers)

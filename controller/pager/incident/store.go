@@ -25,10 +25,10 @@ const (
 	maxFile  = 64 << 20 // bytes
 )
 
-// savedIncident is an element of the file. Release 0.9 reads it too, and ends the incidents with a Peak whose problems it does not find.
+// savedIncident is an element of the file.
 type savedIncident struct {
 	incident
-	Peak problem.Severity `json:"peak,omitempty"` // the severity while it is open
+	Peak problem.Severity `json:"peak,omitempty"` // the severity while it is open; a file of release 0.9 has no other
 	Sent bool             `json:"sent,omitempty"`
 	// Planned is only set in an element without a key.
 	Planned map[string]time.Time `json:"planned,omitempty"`

@@ -2,7 +2,6 @@ package incident
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
-	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestIncidentsSurviveARestart(t *testing.T) {
@@ -43,15 +41,15 @@ const fileOf09 = `[
 {"key":"vip_unreachable","title":"x","peak":"critical","opened":"2026-01-31T11:00:00Z","sent":true,"problems":[
  {"id":"{vip_unreachable 10.0.0.101     }","code":"vip_unreachable","severity":"critical"}]}]`
 
-func TestRollingUpgradeKeepsTheKeys(t *testing.T) {
+func TestFileOf09KeepsItsKeys(t *testing.T) {
 	s := newSite(t)
-	s.idle, s.d1.legacy, s.d1.published = true, true, nil
+	s.idle, s.active, s.failed, s.d1.published = true, "d2", []string{"d1"}, nil
 	s.start(s.d2, []byte(fileOf09))
 	s.run(60, with(allDown, certificate)...)
 	s.expect()
 	s.run(60, allDown...)
 	s.expect("d2 resolved certificate/a.pem")
-	s.active = "d2"
+	s.failed = nil
 	s.start(s.d1, []byte(fileOf09))
 	s.run(600, allDown...)
 	s.expect()
@@ -64,63 +62,6 @@ func TestRollingUpgradeKeepsTheKeys(t *testing.T) {
 	s.idle, s.left = false, nil
 	s.run(60)
 	s.expect("d2 resolved service/web", "d2 resolved vip_unreachable")
-}
-
-func TestUpgradedStandbyLeavesNewIncidentsToTheSender(t *testing.T) {
-	s := newSite(t)
-	s.d1.legacy, s.d1.published = true, nil
-	s.start(s.d2, []byte("[]"))
-	s.run(60, down("mx1"))
-	s.expect()
-	s.active = "d2"
-	s.run(4, down("mx1"))
-	s.expect("d2 open host/mx1")
-}
-
-func TestKeysOfALostSenderOf09(t *testing.T) {
-	for name, c := range map[string]struct {
-		takeover func(s *site)
-		want     []string
-	}{
-		"is lost":           {func(s *site) { s.failed = []string{"d1"} }, []string{"host/mx1", "service/mail"}},
-		"ends its own keys": {func(*site) {}, nil},
-		"is upgraded":       {func(s *site) { s.start(s.d1, []byte("[]")) }, nil},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
-			s.d1.legacy, s.d1.published = true, nil
-			s.start(s.d2, []byte("[]"))
-			s.run(20, certificate)
-			s.run(60) // d1 ends that one
-			failures := []problem.Problem{down("mx1"), down("mx2"), serviceDown("mail")}
-			s.run(60, failures...)
-			s.active = "d2"
-			c.takeover(s)
-			s.run(600, failures...)
-			s.expect("d2 open outage/service/mail")
-			s.run(60, down("mx2"))
-			want := []string{"d2 open host/mx2", "d2 resolved outage/service/mail"}
-			for _, key := range c.want {
-				want = append(want, "d2 resolved "+key)
-			}
-			s.expect(want...)
-		})
-	}
-}
-
-// Release 0.9 ends each element with a peak whose problems it does not find.
-func TestFileAfterADowngrade(t *testing.T) {
-	s := newSite(t)
-	s.run(60, with(allDown, certificate)...)
-	s.planned = true
-	s.run(60, with(allDown, shortage)...)
-	var list []struct{ Key, Peak string }
-	if err := json.Unmarshal(encodeFile(s.d1.record()), &list); err != nil {
-		t.Fatal(err)
-	}
-	if got := fmt.Sprint(list); got != "[{outage/service/web critical} {certificate/a.pem } { }]" {
-		t.Errorf("got %s", got)
-	}
 }
 
 func TestLargeRecordKeepsItsOutages(t *testing.T) {

@@ -56,7 +56,6 @@ type role int
 
 const (
 	following role = iota
-	ending         // the sender is of release 0.9, and so opens its own incidents, but cannot end those of later releases
 	sending
 )
 
@@ -91,7 +90,7 @@ func (t *tracker) step(s *Site, r role) {
 	}
 	t.vacant = vacant
 	v, blind := inventoryOf(s), vacant || s.Time.Before(t.doubtful)
-	if r != following && !blind {
+	if r == sending && !blind {
 		t.trimReplaced(v)
 	}
 	growing := t.record(v, blind)
@@ -101,8 +100,6 @@ func (t *tracker) step(s *Site, r role) {
 	}
 	if r == sending {
 		t.repeatAfterFailover(s)
-	}
-	if r != following {
 		t.end(v)
 	}
 	if !t.gathers(s, growing) && r == sending {

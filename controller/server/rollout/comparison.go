@@ -118,7 +118,7 @@ func (c *comparison) observeBefore(ctx context.Context, wait bool, undone [][2]t
 		}
 	}
 	for _, s := range c.series {
-		if s.Baseline.Total() == 0 { // as with nodes up to release 0.6
+		if s.Baseline.Total() == 0 {
 			s.Baseline = s.Before.Counts
 		}
 	}

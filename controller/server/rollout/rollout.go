@@ -21,7 +21,7 @@ import (
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
-// applyTimeout is when a change stops waiting for nodes. Commands of earlier releases wait 15 s for the response.
+// applyTimeout is when a change stops waiting for nodes.
 const applyTimeout = 12 * time.Second
 
 // Specification is the replicated specification of a director.

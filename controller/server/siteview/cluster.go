@@ -182,7 +182,7 @@ func (s *Reader) Named(v gossip.Spec) gossip.Spec {
 	return v
 }
 
-// problemsOf returns what a distributor announces about itself. Releases up to 0.7 report no problems for certificates.
+// problemsOf returns what a distributor announces about itself. It omits the warnings that are among the reported problems.
 func problemsOf(x *api.Member, reported []gossip.Reported) (out []problem.Problem) {
 	if x.State != cluster.Alive.String() || x.Distributor == nil {
 		return nil

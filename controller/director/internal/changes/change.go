@@ -45,7 +45,6 @@ func (s *Sequencer) Submit(ctx context.Context, source string, c admin.Change, r
 	if c.IfVersion == (replica.Version{}).String() { // as a base, the zero version is no condition
 		c.IfVersion = admin.NoVersion
 	}
-	// An active director of an earlier release rejects texts of several lines.
 	c.Who, c.What = phrase.Line(c.Who, replica.MaxWho), phrase.Line(c.What, replica.MaxWhat)
 	out, err := s.change(ctx, request{Change: c, Rollback: rollback, From: s.o.Settings.Name, Source: source})
 	if err == nil || errors.Is(err, ErrNotReplicated) {

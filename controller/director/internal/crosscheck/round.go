@@ -92,7 +92,7 @@ func (c *Checker) run(ctx context.Context, r *round) outcome {
 	return out
 }
 
-// ask queries all other directors, and also returns the servers that one of them has proven. Earlier releases reject the request.
+// ask queries all other directors, and also returns the servers that one of them has proven.
 func (c *Checker) ask(ctx context.Context, r *round) (out outcome, proven []ipvs.DestKey) {
 	limit := requestMargin
 	for i := range r.service.Checks {
