@@ -359,6 +359,9 @@ func (t *table) readAndCorrect(ctx context.Context) {
 	}
 }
 
+// offeredListings returns the channel of [Controller.Listings].
+func (t *table) offeredListings() <-chan []ipvs.ServiceEntry { return t.listings }
+
 // correct changes the IPVS table from have to the desired state.
 func (t *table) correct(ctx context.Context, have plan.State) {
 	t.outdated = false

@@ -18,7 +18,7 @@ func TestVerifiedListings(t *testing.T) {
 		go func(offered <-chan []ipvs.ServiceEntry) {
 			for {
 				select {
-				case <-t.Context().Done():
+				case <-w.t.Context().Done():
 					return
 				case listing := <-offered:
 					listings.Add(1)
