@@ -17,9 +17,9 @@ func TestMissingProgramIsReportedAndStillFails(t *testing.T) {
 		err               error
 		reported, ignored bool
 	}{
-		{&healthcheck.SetupError{syscall.ENOENT}, true, false},
+		{&healthcheck.SetupError{Err: syscall.ENOENT}, true, false},
 		{nil, false, false},
-		{&healthcheck.SetupError{syscall.EMFILE}, true, true},
+		{&healthcheck.SetupError{Err: syscall.EMFILE}, true, true},
 		{syscall.ECONNREFUSED, false, false},
 	} {
 		ignored := e.cannotRun(x, tc.err, time.Now())

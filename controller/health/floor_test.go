@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 )
 
-var errClosed = &healthcheck.ReplyError{errors.New("connection refused")}
+var errClosed = &healthcheck.ReplyError{Err: errors.New("connection refused")}
 
 // poolOf returns a service with a member from 10.0.0.1 on for each letter: m is ordinary, s is stopping, r is remembered.
 func poolOf(t *testing.T, keys, members string) *spec.Spec {

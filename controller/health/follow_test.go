@@ -19,7 +19,7 @@ type roles struct{}
 func (roles) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int, error) {
 	time.Sleep(30 * time.Millisecond)
 	if role := []string{"", "/primary", "/replica"}[t.Place.To.Addr().As4()[3]]; t.Check.SelectsRole && t.Check.HTTP.URI != role {
-		return healthcheck.AsConfigured, &healthcheck.ReplyError{&healthcheck.DeclinedError{errors.New("status 503")}}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: &healthcheck.DeclinedError{Err: errors.New("status 503")}}
 	}
 	return healthcheck.AsConfigured, nil
 }

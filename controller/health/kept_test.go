@@ -31,7 +31,7 @@ func (s *scripted) Probe(_ context.Context, t healthcheck.Target, _ uint32) (int
 	case state == 's':
 		return healthcheck.AsConfigured, errors.New("no route to host")
 	case state == 'r', t.Check.HTTP.URI == "/typo":
-		return healthcheck.AsConfigured, &healthcheck.ReplyError{errors.New("status 503")}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: errors.New("status 503")}
 	}
 	return healthcheck.AsConfigured, nil
 }

@@ -70,9 +70,10 @@ func (d delayed) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (int
 	case <-ctx.Done():
 	}
 	if blocked {
-		return healthcheck.AsConfigured, &healthcheck.TimeoutError{t.Check.Timeout}
+		return healthcheck.AsConfigured, &healthcheck.TimeoutError{After: t.Check.Timeout}
 	}
-	return healthcheck.AsConfigured, &healthcheck.StalledError{"connected, but no answer", &healthcheck.TimeoutError{t.Check.Timeout}}
+	timeout := &healthcheck.TimeoutError{After: t.Check.Timeout}
+	return healthcheck.AsConfigured, &healthcheck.StalledError{Text: "connected, but no answer", Err: timeout}
 }
 
 // A long timeout does not delay finding a server behind a hung director, and still applies to one that is only slow.
@@ -142,7 +143,7 @@ func TestNextLate(t *testing.T) {
 		{false, Up, errLate, true},
 		{true, Down, errSilent, true},
 		{true, Down, errWrong, false},
-		{false, Down, &healthcheck.ReplyError{errLate}, false},
+		{false, Down, &healthcheck.ReplyError{Err: errLate}, false},
 	} {
 		x := newScene(t, byDefault, errLate).first
 		x.late, x.track.State = c.late, c.state

@@ -77,7 +77,7 @@ func (e *Engine) Try(ctx context.Context, service ipvs.Key, server ipvs.DestKey)
 		return Unknown, nil
 	}
 	for _, t := range svc.targets[j] {
-		probe, mark := healthcheck.Target{*t.Check, t.Place}, t.mark.Load()
+		probe, mark := healthcheck.Target{Check: *t.Check, Place: t.Place}, t.mark.Load()
 		if !svc.spec.Everywhere && t.Place.Via.Addr.IsValid() {
 			probe.Place, mark = svc.spec.Place(t.Check, spec.PathRIP, &svc.spec.RealServers[j].Destination), t.Check.Mark
 		}

@@ -21,10 +21,10 @@ const (
 
 // Results of probes.
 var (
-	errWrong   = &healthcheck.ReplyError{errors.New("status 503")}
-	errRefused = &healthcheck.ReplyError{&healthcheck.RejectedError{errors.New("connection refused")}}
-	errSilent  = &healthcheck.TimeoutError{time.Second}
-	errLate    = &healthcheck.StalledError{"connected, but no answer", errSilent}
+	errWrong   = &healthcheck.ReplyError{Err: errors.New("status 503")}
+	errRefused = &healthcheck.ReplyError{Err: &healthcheck.RejectedError{Err: errors.New("connection refused")}}
+	errSilent  = &healthcheck.TimeoutError{After: time.Second}
+	errLate    = &healthcheck.StalledError{Text: "connected, but no answer", Err: errSilent}
 )
 
 // scene is a service at one moment, for the rules that the steps of [TestProvisionalFailures] cannot distinguish. Its first real server has

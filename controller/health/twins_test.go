@@ -113,7 +113,7 @@ func (s *twinSite) change(t *testing.T) {
 	case 5, 6, 7:
 		s.changeSpec(t)
 	default:
-		failures := []error{nil, nil, errors.New("no route to host"), &healthcheck.ReplyError{errors.New("refused")}}
+		failures := []error{nil, nil, errors.New("no route to host"), &healthcheck.ReplyError{Err: errors.New("refused")}}
 		s.world.set(server.Addr.String(), failures[s.rng.IntN(len(failures))])
 	}
 }
