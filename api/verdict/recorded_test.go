@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/internal/testutil/golden"
 )
 
-// The browser tests of the web page show recorded responses of directors, some of earlier versions. Their verdicts are kept next to them.
+// The browser tests of the web page show recorded responses of directors. Their verdicts are kept next to them.
 func TestRecordedSites(t *testing.T) {
 	const dir = "../web/testdata"
 	for name, want := range map[string]string{

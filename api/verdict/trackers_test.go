@@ -19,8 +19,6 @@ func TestFloatingAddress(t *testing.T) {
 	}
 	retry := port("d1", "starting")
 	retry.Reason = "connection refused"
-	old := port("d1", "failing")
-	old.Port = 0
 	replica := admin.Tracker{Director: "d2", Name: "primary", Required: true, State: "failing", OtherRole: true}
 	for _, c := range []struct {
 		name     string
@@ -29,7 +27,6 @@ func TestFloatingAddress(t *testing.T) {
 		want     string
 	}{
 		{"the port fails everywhere", []admin.Tracker{port("d1", "failing"), port("d2", "failing")}, "", "critical port_down tracker_fails"},
-		{"the holder is of an earlier version", []admin.Tracker{old, port("d2", "failing")}, "", "critical port_down tracker_fails"},
 		{"the address is about to move", []admin.Tracker{port("d1", "failing"), port("d2", "passing")}, "", "degraded tracker_fails"},
 		{"the port only works in maintenance", []admin.Tracker{port("d1", "failing"), port("d2", "passing")}, gossip.InMaintenance,
 			"critical port_down standby_unavailable tracker_fails"},

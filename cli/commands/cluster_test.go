@@ -25,6 +25,7 @@ import (
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/notify"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/golden"
 )
@@ -98,7 +99,8 @@ func aCluster() *api.Cluster {
 			{Service: "dns", Server: "r9", Drain: api.Drain{State: "expired", Since: before(time.Hour), Then: "remove", Text: "3 connections left at the deadline 59 s ago"}}},
 		Notify: []notify.Status{{Name: "ops", Kind: "webhook", Sent: 7, Error: "once", ErrorAt: before(time.Hour), Last: before(time.Minute)},
 			{Name: "pager", Kind: "script", Queued: 12, Dropped: 3, Failing: before(5 * time.Minute), Error: "exit status 3: no modem"}},
-		Warnings: []string{"d2 has another specification", "mode priority: a partition would leave two active directors (split brain)"},
+		Problems: problem.Remark.Each("d2 has another specification",
+			"mode priority: a partition would leave two active directors (split brain)"),
 	}
 }
 
@@ -427,7 +429,7 @@ func TestPrintStatus(t *testing.T) {
 			Spec:     gossip.Spec{Source: "replicated"},
 			Groups:   []api.Group{{Name: "default", Role: "standby", Since: now, Why: "just started", Eligible: true, Active: "d2", Lease: 0.4, Cost: 0.45}},
 			Members:  []api.Member{{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true}},
-			Warnings: []string{"d1: every stored specification is damaged: wait until another director sends it"}},
+			Problems: problem.Remark.Each("d1: every stored specification is damaged: wait until another director sends it")},
 		// Directors with anycast VIPs.
 		"status-routers.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing",
 			Spec:   gossip.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},

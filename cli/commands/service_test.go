@@ -337,7 +337,7 @@ func TestEditDryRunAndFirst(t *testing.T) {
 	}
 }
 
-// An undrained server gets its weight back; a member of a pool is only listed while it is drained.
+// An undrained server gets its weight back; the drain of a pool's member is stored by its name.
 func TestDrainAndUndrain(t *testing.T) {
 	g := newRegistry(t, site)
 	g.services = api.Services{Services: []api.Service{{Name: "dns", Service: "UDP 192.0.2.10:53", Pool: "names", Servers: []api.Server{
@@ -348,7 +348,7 @@ func TestDrainAndUndrain(t *testing.T) {
 		}
 	}
 	drained := strings.NewReplacer("weight: 3}", "weight: 3, drain: {since: NOW}}", "scheduler: rr", "scheduler: wrr", "[10.0.0.11]",
-		"[10.0.0.11, {address: 10.0.0.21, name: n1, weight: 7, drain: {since: NOW, then: remove}}]").Replace(site)
+		"[10.0.0.11], drained_members: [{name: n1, drain: {since: NOW, then: remove}}]").Replace(site)
 	if got := withoutTimes(g.versions[0].Content); got != drained {
 		t.Fatalf("got\n%s\nwant\n%s", got, drained)
 	}

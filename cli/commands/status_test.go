@@ -16,7 +16,8 @@ import (
 // standaloneDirector responds like a standalone director.
 func standaloneDirector(t *testing.T) string {
 	return fakeDirector(t, map[string]string{
-		"/v1/cluster": `{"node": "d1", "mode": "standalone", "warnings": ["the disk is full"], "spec": {"version": "7.1"},
+		"/v1/cluster": `{"node": "d1", "mode": "standalone", "spec": {"version": "7.1"},
+			"problems": [{"code": "notice", "severity": "notice", "text": "the disk is full"}],
 			"notify": [{"name": "ops", "kind": "webhook", "failing_since": "2026-03-01T11:55:00Z", "last_error": "no route to host"}],
 			"groups": [{"name": "default", "vips": ["192.0.2.10", "192.0.2.11"], "active": "d1", "role": "active"}],
 			"members": [{"name": "d1", "role": "director", "state": "alive", "active": ["default"], "routing": {"vips": ["198.51.100.10"], "table": "a", "error": "the speaker is busy",
@@ -103,8 +104,7 @@ func TestHeadline(t *testing.T) {
 		{[]api.Service{service(api.Out), service(admin.In, server(admin.In)), service(api.Out, server(admin.Drained))},
 			"; new configuration rejected",
 			"1 of 1 VIP served, 1 of 3 services in, 1 of 2 real servers in; critical: 2 services out"},
-		{[]api.Service{{State: admin.In, Servers: []api.Server{server(admin.In)}, Reasons: []api.Reason{{Source: "check", Text: "panic mode"}}}},
-			"",
+		{[]api.Service{{State: admin.In, Servers: []api.Server{server(admin.In)}, Reasons: []api.Reason{{Code: api.ReasonSorry}}}}, "",
 			"1 of 1 VIP served, 0 of 1 service in, 1 of 1 real server in; critical: 1 service out"},
 		{[]api.Service{service(admin.In, server(admin.In), api.Server{State: api.Out, Drain: &api.Drain{}})}, "",
 			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: too few real servers"},
