@@ -136,7 +136,7 @@ func (r *Checker) publish(now gossip.Reach) (news bool) {
 // result is the outcome of a round, and the response to a request of [gossip.KindReach].
 type result struct {
 	gossip.Reach
-	Servers []netip.Addr `json:"servers,omitempty"` // that have responded; earlier releases omit them
+	Servers []netip.Addr `json:"servers,omitempty"` // that have responded
 }
 
 // try runs one round. A server whose check has received a reply within maxAge is not tried.
