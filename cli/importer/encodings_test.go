@@ -1,9 +1,12 @@
 package importer_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"golang.org/x/crypto/bcrypt"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
@@ -130,6 +133,27 @@ func TestLabelsThatAreNotUTF8AreReported(t *testing.T) {
 		got, err := formats[tc.format].read(t, filetest.Temp(t, "file", tc.text))
 		if err != nil || !utf8.Valid(got) || !strings.Contains(string(got), tc.want) {
 			t.Errorf("%s: %v\n%s", tc.format, err, got)
+		}
+	}
+}
+
+func TestPasswordsKeepAnyBytes(t *testing.T) {
+	const password = "gr\xfcn"
+	const site = "listen a\n mode http\n bind :80\n server s 10.0.0.1:80\n"
+	for _, tc := range []struct{ format, text string }{
+		{"keepalived", "vrrp_instance a {\n interface eth0\n authentication {\n  auth_pass " + password + "\n }\n" +
+			" virtual_ipaddress {\n  192.0.2.10\n }\n}\n" + formats["keepalived"].with("a", "b")},
+		{"ldirectord", "virtual=192.0.2.10:143\n real=10.0.0.1:143 gate\n service=imap\n login=a\n passwd=" + password + "\n"},
+		{"haproxy", "userlist u\n user a insecure-password " + password + "\n" + site + " http-request auth unless { http_auth(u) }\n"},
+		{"haproxy", site + " stats uri /stats\n stats auth a:" + password + "\n"},
+	} {
+		got, err := formats[tc.format].read(t, filetest.Temp(t, "file", tc.text))
+		if err != nil || !utf8.Valid(got) {
+			t.Fatalf("%s: %v\n%s", tc.format, err, got)
+		}
+		hash := regexp.MustCompile(`\$2[aby]\$[\w$./]+`).Find(got)
+		if tc.format == "haproxy" && bcrypt.CompareHashAndPassword(hash, []byte(password)) != nil {
+			t.Errorf("the password has changed:\n%s", got)
 		}
 	}
 }

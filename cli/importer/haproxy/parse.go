@@ -121,7 +121,7 @@ func (ld *loader) file(path string) (out []*line, err error) {
 		if err := ld.parse(l, text); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Place, err)
 		}
-		if err := importer.RequireUTF8(strings.Join(l.words, " ")); err != nil && !utf8.ValidString(text) { // \xff may yield any byte
+		if err := importer.RequireUTF8(l.withoutPassword()); err != nil && !utf8.ValidString(text) { // \xff may yield any byte
 			return nil, fmt.Errorf("%s: %w", l.Place, err)
 		}
 		if len(l.words) > 0 {
@@ -129,6 +129,17 @@ func (ld *loader) file(path string) (out []*line, err error) {
 		}
 	}
 	return out, nil
+}
+
+// withoutPassword returns the words of a line, except a password. That may have any bytes, because only its hash is imported.
+func (l *line) withoutPassword() string {
+	words := slices.Clone(l.words)
+	if i := slices.Index(words, "insecure-password"); l.word(0) == "user" && i > 1 && i+1 < len(words) {
+		words[i+1] = ""
+	} else if l.word(0) == "stats" && l.word(1) == "auth" && len(words) > 2 {
+		words[2], _, _ = strings.Cut(words[2], ":")
+	}
+	return strings.Join(words, " ")
 }
 
 // parse fills a line with its words.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,9 @@ import (
 	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/internal/textfile"
 )
+
+// vrrpPassword matches the password of an instance. It is not imported, so it may have any bytes.
+var vrrpPassword = regexp.MustCompile(`\bauth_pass\s+("[^"]*"|\S+)`)
 
 // Limits for the size of a configuration: definitions and sequences can turn a few lines into millions.
 const (
@@ -64,7 +68,7 @@ func (r *reader) file(path string, from importer.Place, depth int) error {
 			next, more = decomment(lines[i])
 			line += "\n" + next
 		}
-		if err := importer.RequireUTF8(line); err != nil {
+		if err := importer.RequireUTF8(vrrpPassword.ReplaceAllString(line, "")); err != nil {
 			return &Error{at, err.Error()}
 		}
 		if strings.Contains(line, "{{") || strings.Contains(line, "{%") {

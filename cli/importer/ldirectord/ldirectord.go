@@ -71,13 +71,16 @@ func read(r io.Reader, name string) ([]*line, error) {
 		if l.key, l.value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value); !ok && l.key != "supervised" {
 			l.mark(importer.NotTranslated, "not of the form KEY = VALUE, and ldirectord rejects the file")
 		}
-		if err := importer.RequireUTF8(body); err != nil && l.key != "comment" && l.key != "servicename" {
+		if err := importer.RequireUTF8(body); err != nil && !slices.Contains(withAnyBytes, l.key) {
 			return nil, fmt.Errorf("%s: %w", l.at, err)
 		}
 		out = append(out, l)
 	}
 	return out, nil
 }
+
+// withAnyBytes are the directives whose values need not be UTF-8, because the import can do without them.
+var withAnyBytes = []string{"comment", "servicename", "login", "passwd", "secret"}
 
 // uncommented removes a comment from a line, except in quotes.
 func uncommented(s string) string {
