@@ -11,8 +11,8 @@ import (
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
-// A director of an earlier version returns no differences, so drover diff compares locally, with the same rules.
-func TestDiffWithEarlierDirector(t *testing.T) {
+// If the director lists no differences, drover diff compares locally, with the same rules.
+func TestDiffWithoutListedChanges(t *testing.T) {
 	const file = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, checks: tcp, real_servers: [10.0.0.1]}]\n"
 	drained := strings.Replace(file, "10.0.0.1", `{address: 10.0.0.1, drain: {since: "2026-01-01T00:00:00Z"}}`, 1)
 	doc, err := json.Marshal(api.Document{Content: drained, Replicated: true})

@@ -29,7 +29,7 @@ func (s *Service) sharePaths(d *ipvs.Destination, reasons bool) *healthcheck.Sha
 	return out
 }
 
-// addPaths adds the paths that the active director reports for a real server. p is nil if that director is of an earlier version.
+// addPaths adds the paths that the active director reports for a real server. p is nil if its record omits the server.
 func (s *Service) addPaths(k ipvs.DestKey, p *healthcheck.SharedPaths) {
 	if p == nil {
 		return
@@ -45,8 +45,8 @@ func (s *Service) addPaths(k ipvs.DestKey, p *healthcheck.SharedPaths) {
 	}
 }
 
-// uses reports whether the active director, whose view is s, has switched a real server to a path. Earlier versions do that at once, and
-// servers are only omitted from a full record if their paths do not change.
+// uses reports whether the active director, whose view is s, has switched a real server to a path. Servers are only
+// omitted from a full record if their paths do not change.
 func (s *Service) uses(path ipvs.Destination) bool {
 	if s == nil {
 		return false
@@ -54,6 +54,5 @@ func (s *Service) uses(path ipvs.Destination) bool {
 	if to, ok := s.configured[path.DestKey]; ok {
 		return to == path && s.Paths.InUse(&path) == path
 	}
-	_, known := s.Servers[path.DestKey]
-	return known || s.cut
+	return s.cut
 }

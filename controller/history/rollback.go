@@ -24,7 +24,6 @@ type Rollback struct {
 	Exact    bool
 	Restored replica.Version // zero if it only ends a drain
 	Undone   replica.Entry   // the applied version that it replaces, or that stays in force if it only ends a drain
-	Ended    []string        // the real servers whose drains it ends
 	// AlreadyUndone means that there is nothing to do, because Undone is the restore of a verification.
 	AlreadyUndone bool
 }
@@ -48,7 +47,7 @@ func (l *Lineage) Latest() (Rollback, error) {
 	}
 	if len(latest) > 0 {
 		next, err := without(head, latest, l.Before(l.entries[0].Change))
-		return Rollback{Content: next.Text, Exact: true, Undone: l.entries[applied], Ended: names(latest)}, err
+		return Rollback{Content: next.Text, Exact: true, Undone: l.entries[applied]}, err
 	}
 	if ParseNote(l.entries[applied].What).byVerification() {
 		return Rollback{AlreadyUndone: true, Undone: l.entries[applied]}, nil
@@ -104,7 +103,6 @@ func (l *Lineage) Restore(to replica.Entry, keepDrains bool) (Rollback, error) {
 	}
 	running := head.CommandDrains()
 	ending := filter(running, target.CommandDrains(), sameServer, false)
-	out.Ended = names(ending)
 	if len(ending) < len(running) {
 		head.Spec = valuesWithout(head.Spec, ending, l.Before(l.entries[0].Change))
 		err = l.carry(head, next, &out)

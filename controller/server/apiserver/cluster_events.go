@@ -81,11 +81,7 @@ func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (l
 	if m, ok := s.director.Node.Member(director); !ok || m.State != cluster.Alive {
 		return nil, fmt.Errorf("%s is not running, or is unreachable", director)
 	}
-	list, err = eventsCall.Ask(ctx, s.director.Node, director, gossip.EventsRequest{After: after})
-	if err != nil {
-		return nil, fmt.Errorf("%w; it may run an earlier version", err)
-	}
-	return list, nil
+	return eventsCall.Ask(ctx, s.director.Node, director, gossip.EventsRequest{After: after})
 }
 
 // serveEvents returns the events of this director, without waiting for one.

@@ -144,7 +144,7 @@ func (r *Rollout) askOne(ctx context.Context, t *target) {
 	_, responds := errors.AsType[*cluster.RemoteError](err)
 	switch {
 	case responds:
-		t.State, t.Reason = admin.NodeUnknown, "it cannot check a change; it may be of an earlier version"
+		t.State, t.Reason = admin.NodeUnknown, "it cannot check a change"
 	case err != nil:
 		t.State, t.Reason = admin.NodeUnknown, "it does not respond"
 	case out.Error != "":

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
@@ -102,14 +101,10 @@ func (r *Rollout) submit(ctx context.Context, plan *history.Rollback, ch admin.C
 	ch.Content, ch.KeepDrains = string(plan.Content), plan.KeepDrains
 	if !plan.Restored.IsZero() {
 		ch.Restores = plan.Restored.String()
-		ch.What = cmp.Or(ch.What, history.RollbackTo(ch.Restores)) // for an active director of an earlier release
 	}
 	out, err := r.o.Specification.Submit(ctx, "", ch, "")
 	if err != nil {
 		return nil, err
-	}
-	if out.EndedDrains == nil { // likewise
-		out.EndedDrains = plan.Ended
 	}
 	e := plan.Undone
 	applied := originOf(e)

@@ -52,7 +52,7 @@ func (w *witness) ask(ctx context.Context, n *cluster.Node, q *outcome.Query) {
 	var err error
 	w.Report, err = gossip.ClientsCall.Ask(ctx, n, w.name, *q)
 	if _, responds := errors.AsType[*cluster.RemoteError](err); responds {
-		w.failure = w.role + " " + w.name + " cannot report its clients; it may have restarted, or be of an earlier version"
+		w.failure = w.role + " " + w.name + " cannot report its clients; it may have restarted"
 	} else if err != nil {
 		w.failure = w.role + " " + w.name + " does not respond"
 	}
