@@ -62,13 +62,13 @@ func Options(o *clusterconf.Options, role cluster.Role, log *slog.Logger, reg pr
 // firstEpoch is the start of the epoch counter: epochs are at least the seconds since then.
 var firstEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// NotesDir is the directory in which a voter stores its grants and the voters in force. Daemons set it when they
-// start. If it is empty, leases have the configured length, and the voters in the files must not change.
-var NotesDir string
-
 // NewKeeper creates the keeper of a node's leases. epoch is the largest epoch known to have been used. Config,
 // Send and Silent of opts are set by NewKeeper, except Config.Identity. If opts has Listed, the caller must call [PublishVoters] there.
-func NewKeeper(o *clusterconf.Options, node *cluster.Node, candidate bool, epoch uint64, log *slog.Logger, opts lease.Options) (*lease.Keeper, error) {
+//
+// A voter stores its grants and the voters in force in dataDir. If that is "", leases have the configured length, and the voters in the
+// files must not change.
+func NewKeeper(o *clusterconf.Options, node *cluster.Node, candidate bool, epoch uint64, dataDir string, log *slog.Logger,
+	opts lease.Options) (*lease.Keeper, error) {
 	var seed [16]byte
 	if _, err := rand.Read(seed[:]); err != nil {
 		return nil, err
@@ -111,13 +111,13 @@ func NewKeeper(o *clusterconf.Options, node *cluster.Node, candidate bool, epoch
 			log.Warn("failed to announce whether this node votes", "error", err)
 		}
 	}
-	if NotesDir != "" {
-		notes, err := lease.OpenNotes(NotesDir, o.Name) // in any mode, so that the note of a shutdown never outlasts a start
+	if dataDir != "" {
+		notes, err := lease.OpenNotes(dataDir, o.Name) // in any mode, so that the note of a shutdown never outlasts a start
 		if err != nil {
 			log.Warn("leases stay as short as configured, however busy this machine is", "error", err)
 		}
 		if mode == election.LeaseMode {
-			opts.Notes, opts.Voters = notes, openVoters(o, opts.Log)
+			opts.Notes, opts.Voters = notes, openVoters(o, dataDir, opts.Log)
 			opts.Config.Incarnation = election.Incarnation(binary.BigEndian.Uint32(seed[:]))
 		}
 	}

@@ -63,7 +63,7 @@ func TestNewKeeper(t *testing.T) {
 			t.Fatal(err)
 		}
 		roles := make(chan election.RoleChange, 10)
-		k, err := NewKeeper(o, n, true, tc.known, quiet, lease.Options{Role: func(r election.RoleChange) { roles <- r }})
+		k, err := NewKeeper(o, n, true, tc.known, "", quiet, lease.Options{Role: func(r election.RoleChange) { roles <- r }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,11 +94,11 @@ func TestNewKeeperComplains(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := NewKeeper(o, n, false, 0, quiet, lease.Options{}); err != nil {
+	if _, err := NewKeeper(o, n, false, 0, "", quiet, lease.Options{}); err != nil {
 		t.Error(err)
 	}
 	o.Lease = time.Millisecond
-	if _, err := NewKeeper(o, n, false, 0, quiet, lease.Options{}); err == nil || !strings.Contains(err.Error(), "100ms") {
+	if _, err := NewKeeper(o, n, false, 0, "", quiet, lease.Options{}); err == nil || !strings.Contains(err.Error(), "100ms") {
 		t.Errorf("a lease that is too short: %v", err)
 	}
 }

@@ -61,16 +61,17 @@ func Directors(n *cluster.Node, named []string) []string {
 
 // IsVoter reports whether a node votes: because its file names it, or because the list in force still does. Without voters in its
 // file, it never votes, as it then lacks the other settings of the election, too.
-func IsVoter(o *clusterconf.Options) bool {
-	if _, votes := o.Voter(o.Name); votes || NotesDir == "" || len(o.Voters) == 0 || o.Mode == clusterconf.Priority {
+func IsVoter(o *clusterconf.Options, dataDir string) bool {
+	hasList := dataDir != "" && len(o.Voters) > 0 && o.Mode != clusterconf.Priority
+	if _, votes := o.Voter(o.Name); votes || !hasList {
 		return votes
 	}
-	f, err := lease.OpenVoters(NotesDir, o.Name)
+	f, err := lease.OpenVoters(dataDir, o.Name)
 	return err == nil && f.Names(o.Name)
 }
 
-func openVoters(o *clusterconf.Options, log *slog.Logger) *lease.VoterFile {
-	f, err := lease.OpenVoters(NotesDir, o.Name)
+func openVoters(o *clusterconf.Options, dataDir string, log *slog.Logger) *lease.VoterFile {
+	f, err := lease.OpenVoters(dataDir, o.Name)
 	if err != nil {
 		log.Error("the voters in force are not known here; this node takes them from the cluster", "error", err)
 	}

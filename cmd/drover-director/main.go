@@ -9,7 +9,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/server"
 	"github.com/drover-lb/drover/controller/server/configcheck"
 	"github.com/drover-lb/drover/internal/cmdline/manpage"
@@ -67,6 +66,5 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports,
 			tcfilter.ShortcutIngress, tcfilter.ShortcutEgress)
 	}
-	gossip.NotesDir = c.String("data-dir")
 	return server.Run(ctx, server.Options{Process: p, StateDir: c.String("state-dir"), DataDir: c.String("data-dir")})
 }

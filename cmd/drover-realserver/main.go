@@ -10,7 +10,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/cmdline/manpage"
 	"github.com/drover-lb/drover/internal/daemon"
 	"github.com/drover-lb/drover/internal/daemon/leftover"
@@ -63,6 +62,5 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 		}
 		return splice.Unpin()
 	}
-	gossip.NotesDir = c.String("data-dir")
-	return agent.Run(ctx, agent.Options{Process: p, State: c.String("state")})
+	return agent.Run(ctx, agent.Options{Process: p, State: c.String("state"), DataDir: c.String("data-dir")})
 }

@@ -30,7 +30,8 @@ import (
 // Options are the command line options of an agent.
 type Options struct {
 	*daemon.Process
-	State string
+	State   string
+	DataDir string
 }
 
 // Run runs an agent until ctx ends, in the network namespace of the process. If the file is invalid at the start,
@@ -72,7 +73,8 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	var addressTimeout <-chan struct{}
 	if cfg.Cluster != nil {
 		prioritiseVoter(cfg, o.Log)
-		if m, err = newMember(cfg.Cluster, cfg, o.Log); err != nil {
+		m, err = newMember(cfg.Cluster, cfg, o.DataDir, o.Log)
+		if err != nil {
 			return err
 		}
 		m.unread = unread

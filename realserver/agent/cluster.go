@@ -34,9 +34,10 @@ type member struct {
 	streams    stream.Server // of connections, to directors
 	unreported atomic.Int64  // see [gossip.Agent.Fit]
 
-	log    *slog.Logger
-	node   *cluster.Node
-	keeper *lease.Keeper // nil if it does not vote
+	dataDir string // "" for none
+	log     *slog.Logger
+	node    *cluster.Node
+	keeper  *lease.Keeper // nil if it does not vote
 	// directorNames are the directors that may request the connections of this host.
 	directorNames []string
 	// discovered are the directors that the cluster has announced, if the file has no voters.
@@ -138,7 +139,7 @@ func (m *member) drained() bool {
 	return true
 }
 
-func newMember(o *clusterconf.Options, cfg *agentconf.Config, log *slog.Logger) (*member, error) {
+func newMember(o *clusterconf.Options, cfg *agentconf.Config, dataDir string, log *slog.Logger) (*member, error) {
 	if err := o.DetectAddress(); err != nil {
 		return nil, err
 	}
@@ -149,7 +150,8 @@ func newMember(o *clusterconf.Options, cfg *agentconf.Config, log *slog.Logger) 
 	if !cfg.Learn && len(cfg.VIPs) == 0 {
 		role = cluster.Witness
 	}
-	m := &member{log: log, directorNames: o.Directors(), changed: make(chan struct{}, 1), loadWatch: make(chan struct{}, 1), serviceWatch: make(chan struct{}, 1)}
+	m := &member{log: log, dataDir: dataDir, directorNames: o.Directors(), changed: make(chan struct{}, 1),
+		loadWatch: make(chan struct{}, 1), serviceWatch: make(chan struct{}, 1)}
 	var err error
 	if m.node, err = gossip.NewNode(o, role, log, prometheus.NewRegistry()); err != nil {
 		return nil, err
@@ -159,8 +161,8 @@ func newMember(o *clusterconf.Options, cfg *agentconf.Config, log *slog.Logger) 
 	gossip.PreviewCall.Serve(m.node, m.servePreview)
 	examiner.Serve(m.node, m.isDirector)
 	m.tickets = keyshare.NewMember(m.node, m.directorNames, lease.Now, log)
-	if gossip.IsVoter(o) {
-		m.keeper, err = gossip.NewKeeper(o, m.node, false, 0, log, lease.Options{})
+	if gossip.IsVoter(o, dataDir) {
+		m.keeper, err = gossip.NewKeeper(o, m.node, false, 0, dataDir, log, lease.Options{})
 	}
 	return m, err
 }
@@ -227,8 +229,8 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *agentcon
 		return nil
 	}
 	var saved savedVIPs
-	if gossip.NotesDir != "" {
-		m.memory = newVIPMemory(gossip.NotesDir, c.Cluster.Name, m.log)
+	if m.dataDir != "" {
+		m.memory = newVIPMemory(m.dataDir, c.Cluster.Name, m.log)
 		saved = m.memory.load(c)
 	}
 	if err := a.Resume(ctx, saved.VIPs, saved.Director); err != nil {

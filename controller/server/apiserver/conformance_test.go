@@ -60,8 +60,8 @@ func TestConformance(t *testing.T) {
 
 // startCluster runs two directors with a specification. k is the kernel of the active one.
 func startCluster(t *testing.T, text, lease string) (active, standby *apiserver.Server, k *kerneltest.Kernel) {
-	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}, {name: w, address: "%s", director: false}]`,
-		nettest.Free(t), nettest.Free(t), nettest.Free(t))
+	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}]`,
+		nettest.Free(t), nettest.Free(t))
 	key := t.TempDir() + "/key"
 	clustertest.WriteKey(t, key)
 	var servers [2]*apiserver.Server

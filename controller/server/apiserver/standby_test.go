@@ -30,12 +30,12 @@ pools:
   - {name: shop, real_servers: [{name: shop1, address: "10.0.0.41:80"}, {name: shared, address: "10.0.0.32:80"}]}
 routes: [{host: shop.example, pool: shop}, {pool: web}]
 `
-	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}, {name: w, address: "%s", director: false}]`,
-		nettest.Free(t), nettest.Free(t), nettest.Free(t))
+	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}]`,
+		nettest.Free(t), nettest.Free(t))
 	key := t.TempDir() + "/key"
 	clustertest.WriteKey(t, key)
 	var sites []*site
-	for i := range 2 { // a stall must not change the roles, and without gossip.NotesDir it does not extend the lease
+	for i := range 2 { // a stall must not change the roles
 		sites = append(sites, startSite(t, fmt.Sprintf("cluster: {name: d%d, key_file: %s, lease: 3s, voters: %s}\n", i, key, voters)))
 	}
 	standby := -1
