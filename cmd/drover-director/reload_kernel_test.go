@@ -19,11 +19,11 @@ func TestReloadAtStart(t *testing.T) {
 	h.write(small)
 	t.Setenv("GODEBUG", "inittrace=1") // a line for each initialised package
 	p := h.start()
-	h.eventually("SIGHUP is caught", 20*time.Second, func() bool { return strings.Contains(p.Log(), "/internal/hangup ") || p.Ended() })
+	h.eventually("SIGHUP is caught", 20*time.Second, func() bool { return strings.Contains(p.Log(), "/hangup ") || p.Ended() })
 	p.Signal(syscall.SIGHUP)
 	p.Ready()
 	h.eventually("the file is read again", 10*time.Second, func() bool { return strings.Contains(p.Log(), `why=SIGHUP`) })
-	if text := p.Log(); strings.Index(text, "/internal/hangup ") > strings.Index(text, "init net/http ") {
+	if text := p.Log(); strings.Index(text, "/hangup ") > strings.Index(text, "init net/http ") {
 		t.Errorf("the handler for SIGHUP is installed too late:\n%s", text)
 	}
 }
