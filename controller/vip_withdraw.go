@@ -82,7 +82,8 @@ func (s *vips) releaseStandby(ctx context.Context, keys []vipKey) {
 			switch v.state {
 			case directorstatus.VIPStatic:
 				s.setState(v, directorstatus.VIPStatic, errStatic)
-			case directorstatus.VIPWaiting, directorstatus.VIPDown, directorstatus.VIPFailed, directorstatus.VIPHidden: // whatever kept it off the interface
+			case directorstatus.VIPWaiting, directorstatus.VIPDown, directorstatus.VIPFailed, directorstatus.VIPHidden:
+				// Whatever has kept it off the interface, it is now a standby.
 				s.setState(v, directorstatus.VIPStandby, nil)
 			}
 		}

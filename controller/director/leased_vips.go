@@ -45,11 +45,16 @@ func (v *leasedVIPs) renew(wanted map[netip.Addr]bool, probe bool) (out []netip.
 	defer cancel()
 	for _, group := range v.roles.Active() {
 		held := slices.DeleteFunc(v.leased(group), func(a netip.Addr) bool { return !wanted[a] })
-		if len(held) > 0 && (v.election.Renew(ctx, group) || v.servesAlone(group) && (!probe || v.alone.Unrivalled(ctx, group))) {
+		if len(held) > 0 && (v.election.Renew(ctx, group) || v.needsNoLease(ctx, group, probe)) {
 			out = append(out, held...)
 		}
 	}
 	return out
+}
+
+// needsNoLease reports whether this director serves a group without a majority, and if probe is set, whether no other host answers for it.
+func (v *leasedVIPs) needsNoLease(ctx context.Context, group string, probe bool) bool {
+	return v.servesAlone(group) && (!probe || v.alone.Unrivalled(ctx, group))
 }
 
 // groupOf returns the election group of a VIP; "" for other addresses and anycast VIPs.

@@ -157,7 +157,7 @@ func (v *Voters) Force(ctx context.Context) (voters []string, err error) {
 		}
 		alive := func(name string) bool {
 			m, ok := v.node.Member(name)
-			return name == v.o.Name || ok && m.State == cluster.Alive
+			return name == v.o.Name || (ok && m.State == cluster.Alive)
 		}
 		missing := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return alive(name) && st.Missing[name] == "" })
 		if 2*len(missing) >= len(voters) {

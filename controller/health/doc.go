@@ -1,8 +1,8 @@
 // Package health monitors real servers and decides which of them receive traffic.
 //
 // Each probe of a real server returns a result. Consecutive results determine the state of the server ([Track]), the states of all servers
-// of a service determine a verdict for each ([View]), and [Table.Wanted] returns the IPVS table for a spec and a view. All of these are pure
-// functions of values and times. [Engine] runs them, with one goroutine that owns all states, one timer for the next event, and a limited
+// of a service determine a verdict for each ([View]), and [Table.Wanted] returns the IPVS table for a spec and a view. All of these are
+// pure functions of values and times. [Engine] runs them, with one goroutine that owns all states, one timer for the next event, and a limited
 // number of running probes. A [healthcheck.Poller] runs plain TCP and HTTP probes on that goroutine; all others get their own.
 //
 // # The weight of a real server

@@ -40,7 +40,8 @@ func (s *Store) confirmRole(_ context.Context, v replica.Version) error {
 // orders reports whether this director may acknowledge the changes of an epoch. Without leases, that includes earlier epochs.
 func (s *Store) orders(epoch uint64) bool {
 	now, _ := s.o.Role()
-	return now.Role == election.Active && !now.Alone && (now.Epoch == epoch || leaseless(s.o.Settings) && epoch < now.Epoch)
+	ownEpoch := now.Epoch == epoch || (leaseless(s.o.Settings) && epoch < now.Epoch)
+	return now.Role == election.Active && !now.Alone && ownEpoch
 }
 
 // reportAcked passes an acknowledged version to the election, with the change that it restates.

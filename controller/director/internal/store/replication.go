@@ -189,7 +189,8 @@ func (f *Follower) keepAcknowledged(ctx context.Context) {
 			_ = f.store.rep.Restated(replica.Version(st.Acked), replica.Version(st.Change))
 		}
 		attempt, cancel := context.WithTimeout(ctx, limit)
-		if res, err := f.store.rep.Activate(attempt, epoch); err != nil && first && ctx.Err() == nil && f.store.orders(epoch) {
+		res, err := f.store.rep.Activate(attempt, epoch)
+		if failed := err != nil && ctx.Err() == nil; failed && first && f.store.orders(epoch) {
 			f.o.Event(slog.LevelWarn, "the latest change (%v) is not confirmed in the new epoch yet: %v", res.Version, err)
 		}
 		cancel()
