@@ -87,9 +87,11 @@ func (g *vipGroups) syncStatus() *directorstatus.SyncStatus {
 		return nil
 	}
 	have, want := g.handover.Daemons()
-	s := &directorstatus.SyncStatus{Role: handover.Roles(have), Want: handover.Roles(want), Daemons: []directorstatus.DaemonStatus{}, Error: errorText(g.handover.Err())}
+	s := &directorstatus.SyncStatus{Role: handover.Roles(have), Want: handover.Roles(want), Daemons: []directorstatus.DaemonStatus{},
+		Error: errorText(g.handover.Err())}
 	for _, d := range have {
-		s.Daemons = append(s.Daemons, directorstatus.DaemonStatus{Role: d.Role.String(), Interface: d.Interface, ID: d.SyncID, Group: d.Group, Port: d.Port, TTL: d.TTL, MaxLen: d.MaxLen})
+		s.Daemons = append(s.Daemons, directorstatus.DaemonStatus{Role: d.Role.String(), Interface: d.Interface, ID: d.SyncID, Group: d.Group,
+			Port: d.Port, TTL: d.TTL, MaxLen: d.MaxLen})
 	}
 	return s
 }
@@ -107,7 +109,8 @@ func (l loop) Facts() handover.Facts { return l.g.facts() }
 
 // facts returns the state that a handover depends on.
 func (g *vipGroups) facts() handover.Facts {
-	f := handover.Facts{Daemon: g.syncDaemon(), Groups: g.groups, Active: g.activeGroups(), Both: g.file.HasAnycast(), VIPs: make([]handover.VIP, len(g.keys)), Table: g.table.desired(), Connections: g.table.connectionCount()}
+	f := handover.Facts{Daemon: g.syncDaemon(), Groups: g.groups, Active: g.activeGroups(), Both: g.file.HasAnycast(),
+		VIPs: make([]handover.VIP, len(g.keys)), Table: g.table.desired(), Connections: g.table.connectionCount()}
 	f.Ports, f.Drained = make(map[ipvs.Key]spec.Ports), make(map[owned.Server]bool)
 	for i := range g.file.Spec.Services {
 		s := &g.file.Spec.Services[i]

@@ -321,7 +321,8 @@ func (t *table) drainStatus(now time.Time) []directorstatus.DrainStatus {
 			if !ok {
 				continue
 			}
-			out = append(out, directorstatus.DrainStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, State: v.State.String(),
+			out = append(out, directorstatus.DrainStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name,
+				State: v.State.String(),
 				Since: v.Since, Until: v.Until, Then: drain.Requested(r).Then(), Active: v.Counts.Active, Inactive: v.Counts.Inactive, Persistent: v.Counts.Persistent,
 				Text: t.drainText(k, now), Asked: drain.Requested(r).Since, Counted: v.Counts.Known})
 		}

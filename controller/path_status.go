@@ -38,7 +38,8 @@ func (t *table) statusOf(p paths) (out []directorstatus.PathStatus) {
 		for _, k := range slices.SortedFunc(maps.Keys(changes), ipvs.DestKey.Compare) {
 			r := cmp.Or(servers[k], &spec.RealServer{Name: k.Addr.String(), Destination: ipvs.Destination{DestKey: k}})
 			for _, c := range changes[k] {
-				x := directorstatus.PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key, Old: c.From,
+				x := directorstatus.PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key,
+					Old:  c.From,
 					From: spec.DescribePath(&c.From), To: spec.DescribePath(&c.To), Switched: c.Step != health.PathProbing, Failure: c.Failure}
 				if old := t.oldPaths.all[oldPathKey{s.Key, c.From}]; old != nil && x.Switched {
 					x.Connections, x.Waits = old.open, t.slowReading(oldPathTimeout)

@@ -298,7 +298,9 @@ func (r *role) String() string {
 // standbyVIPsOff reports whether all VIPs that this director may not hold are known to be on no interface.
 func (g *vipGroups) standbyVIPsOff() bool {
 	for _, k := range g.keys {
-		if v := g.vips.known[k]; !g.active(g.vips.groups[k]) && (v == nil || !v.off() && v.state != directorstatus.VIPStatic) {
+		v := g.vips.known[k]
+		settled := v != nil && (v.off() || v.state == directorstatus.VIPStatic)
+		if !g.active(g.vips.groups[k]) && !settled {
 			return false
 		}
 	}

@@ -30,7 +30,8 @@ func (t *table) mayReadPartially() bool {
 		return false
 	}
 	// The shape of anycast services and the private services are only known from a listing.
-	return !t.file.HasAnycast() && t.shape.Sum == "" && len(t.private.Services) == 0 && len(t.opts.Health.Private().Services) == 0
+	shaped := t.file.HasAnycast() || t.shape.Sum != ""
+	return !shaped && len(t.private.Services) == 0 && len(t.opts.Health.Private().Services) == 0
 }
 
 // isTick reports whether a pass only looks for changes of other programs.

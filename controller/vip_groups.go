@@ -497,8 +497,9 @@ func (g *vipGroups) addStatus(st *Status) (healthy bool) {
 	healthy = g.handover.Err() == nil && g.handover.Blocked() == nil && g.fenceError() == nil
 	for _, v := range g.vips.inOrder() {
 		k := v.key
-		st.VIPs = append(st.VIPs, directorstatus.VIPStatus{Address: k.Prefix, Interface: k.Interface, Group: g.vips.groups[k], State: v.state, Since: v.since, Carrier: v.carrier, Error: errorText(v.err), Unanswered: v.unanswered()})
-		standby := v.state == directorstatus.VIPStandby && !g.active(g.vips.groups[k]) || v.state == directorstatus.VIPHidden
+		st.VIPs = append(st.VIPs, directorstatus.VIPStatus{Address: k.Prefix, Interface: k.Interface, Group: g.vips.groups[k], State: v.state,
+			Since: v.since, Carrier: v.carrier, Error: errorText(v.err), Unanswered: v.unanswered()})
+		standby := (v.state == directorstatus.VIPStandby && !g.active(g.vips.groups[k])) || v.state == directorstatus.VIPHidden
 		healthy = healthy && (v.announced() || standby) && v.err == nil
 	}
 	return healthy

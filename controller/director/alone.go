@@ -35,7 +35,8 @@ func (d *Director) PromoteAlone(ctx context.Context, group string, duration time
 			skipped = append(skipped, fmt.Sprintf("group %s: %v", groups[i], err))
 			continue
 		}
-		d.events.add(slog.LevelInfo, notifyconf.Handover, "group %s: this director may serve without a majority for %s, by %s", groups[i], duration, by)
+		d.events.add(slog.LevelInfo, notifyconf.Handover, "group %s: this director may serve without a majority for %s, by %s", groups[i],
+			duration, by)
 		if err := d.awaitVIPs(ctx, groups[i]); err != nil {
 			return nil, err
 		}

@@ -157,8 +157,8 @@ func perMille(factor float64) int {
 	return 0
 }
 
-// adapt updates the load-based weights, each [loadweights.Every]. A standby director averages the loads, so that it can take over immediately, but
-// uses the factors of the active director.
+// adapt updates the load-based weights, each [loadweights.Every]. A standby director averages the loads, so that it can take over
+// immediately, but uses the factors of the active director.
 func (e *Engine) adapt(now time.Time) {
 	switch {
 	case !e.follows:

@@ -159,7 +159,7 @@ func (e *Engine) withAgent(listener string, addr netip.Addr, x finding, now time
 			x.Since = now
 		}
 		x.State, x.cause, x.Reason = Down, healthcheck.CauseNotListening, "its agent reports that "+why
-	case a.Silent && x.State == Down && x.cause != healthcheck.CauseHostGone && x.cause != healthcheck.CauseListenerGone: // x may be from the active director
+	case a.Silent && x.State == Down && !reportedGone(x.cause): // x may be from the active director
 		x.cause, x.Reason = healthcheck.CauseHostGone, hostGone(x.Reason)
 	}
 	return x

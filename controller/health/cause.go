@@ -45,8 +45,9 @@ func worst(targets []*target) finding {
 		} else if x.State == Down {
 			reason = "it was down on the previous active director, and has yet to pass its checks here"
 		}
+		outweighsRole := v.cause == healthcheck.CauseOtherRole && t.cause != healthcheck.CauseOtherRole
 		switch {
-		case x.State == Down && (v.State != Down || v.cause == healthcheck.CauseOtherRole && t.cause != healthcheck.CauseOtherRole):
+		case x.State == Down && (v.State != Down || outweighsRole):
 			v = finding{Track{State: Down, Since: x.Since, Reason: reason}, t.cause}
 		case x.State == Down:
 		case x.State == Unknown && v.State == Up:
@@ -63,6 +64,12 @@ func worst(targets []*target) finding {
 
 // lostRole reports whether a server that was down because it had another role has now failed.
 func lostRole(before, now *Verdict) bool {
-	return before.State == Down && now.State == Down && before.Cause == healthcheck.CauseOtherRole && now.Cause != healthcheck.CauseOtherRole &&
-		now.Cause != healthcheck.CauseHeldDown && now.Cause != healthcheck.CauseDirectorHung
+	hadOtherRole := before.State == Down && before.Cause == healthcheck.CauseOtherRole
+	excused := now.Cause == healthcheck.CauseOtherRole || now.Cause == healthcheck.CauseHeldDown || now.Cause == healthcheck.CauseDirectorHung
+	return hadOtherRole && now.State == Down && !excused
+}
+
+// reportedGone reports whether a cause already says that the host of a server, or its listener, no longer exists.
+func reportedGone(cause healthcheck.Cause) bool {
+	return cause == healthcheck.CauseHostGone || cause == healthcheck.CauseListenerGone
 }

@@ -2,8 +2,8 @@
 //
 // Each probe of a real server returns a result. Consecutive results determine the state of the server ([Track]), the states of all servers
 // of a service determine a verdict for each ([View]), and [Table.Wanted] returns the IPVS table for a spec and a view. All of these are
-// pure functions of values and times. [Engine] runs them, with one goroutine that owns all states, one timer for the next event, and a limited
-// number of running probes. A [healthcheck.Poller] runs plain TCP and HTTP probes on that goroutine; all others get their own.
+// pure functions of values and times. [Engine] runs them, with one goroutine that owns all states, one timer for the next event, and a
+// limited number of running probes. A [healthcheck.Poller] runs plain TCP and HTTP probes on that goroutine; all others get their own.
 //
 // # The weight of a real server
 //
@@ -41,8 +41,9 @@
 // on it. So by default probes are sent to the VIP, through the specific server. A [healthcheck.Prober] that supports this itself is used if
 // [Options].Direct returns true; package dnat implements it.
 //
-// For servers that it does not support ([healthcheck.TableError]), IPVS is used: the probe has a firewall mark, and the kernel's table has a service for
-// that mark with only this server. IPVS handles packets that a host itself sends (NF_INET_LOCAL_OUT), and looks up services by mark before
-// services by address (ip_vs_service_find in net/netfilter/ipvs/ip_vs_ctl.c). These services are private: [Engine.Private] returns them, and
-// they are hidden from users. Such a probe starts only when its service is in the kernel; otherwise the packet could reach any server.
+// For servers that it does not support ([healthcheck.TableError]), IPVS is used: the probe has a firewall mark, and the kernel's table has
+// a service for that mark with only this server. IPVS handles packets that a host itself sends (NF_INET_LOCAL_OUT), and looks up services
+// by mark before services by address (ip_vs_service_find in net/netfilter/ipvs/ip_vs_ctl.c). These services are private: [Engine.Private]
+// returns them, and they are hidden from users. Such a probe starts only when its service is in the kernel; otherwise the packet could
+// reach any server.
 package health

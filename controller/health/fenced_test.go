@@ -68,7 +68,9 @@ func TestFencedServerPassesChecks(t *testing.T) {
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {Fenced: true}})
 			time.Sleep(5 * time.Second)
 			w.set("10.0.0.1", nil)
-			if v := verdictAfter(10 * time.Second); v.State != tc.during || v.State == Down && (!v.Provisional || v.Cause != healthcheck.CauseDirectorHung) {
+			v := verdictAfter(10 * time.Second)
+			blamesHang := v.Provisional && v.Cause == healthcheck.CauseDirectorHung
+			if v.State != tc.during || (v.State == Down && !blamesHang) {
 				t.Errorf("%v, during the hang: %+v", tc, v)
 			}
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {}})

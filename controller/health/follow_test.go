@@ -84,7 +84,8 @@ func TestFollowKeepsPassingChecks(t *testing.T) {
 	}
 	s := &f.Spec
 	passing, failing, server := s.Services[0].Key, s.Services[1].Key, s.Services[0].RealServers[0].DestKey
-	up, down := map[string]healthcheck.SharedServer{server.String(): {State: "up"}}, map[string]healthcheck.SharedServer{server.String(): {State: "down"}}
+	up, down := map[string]healthcheck.SharedServer{server.String(): {State: "up"}},
+		map[string]healthcheck.SharedServer{server.String(): {State: "down"}}
 	for name, record := range map[string]healthcheck.Shared{
 		"complete": {Services: map[string]map[string]healthcheck.SharedServer{passing.String(): up, failing.String(): down}},
 		"cut":      {Services: map[string]map[string]healthcheck.SharedServer{failing.String(): down}, Cut: true},

@@ -99,7 +99,8 @@ func (e *Engine) Try(ctx context.Context, service ipvs.Key, server ipvs.DestKey)
 func notSent(err error) bool {
 	_, table := errors.AsType[*healthcheck.TableError](err)
 	_, forbidden := errors.AsType[*spec.ForbiddenError](err)
-	return table || forbidden || errors.Is(err, healthcheck.ErrNotAsked) || exhausted.Is(err)
+	refusedHere := table || forbidden
+	return refusedHere || errors.Is(err, healthcheck.ErrNotAsked) || exhausted.Is(err)
 }
 
 // Vouched has real servers that pass their checks on another director, by service.
@@ -118,7 +119,8 @@ func (e *Engine) isVouched(t *target, err error) bool {
 	_, setup := errors.AsType[*healthcheck.SetupError](err)
 	for _, svc := range t.users {
 		servers := (*all)[svc.spec.Key]
-		if len(servers) == 0 || !svc.spec.Everywhere && !healthcheck.IsReply(err) && !setup {
+		mayBeOwnFault := svc.spec.Everywhere || healthcheck.IsReply(err) || setup
+		if len(servers) == 0 || !mayBeOwnFault {
 			continue
 		}
 		j := slices.IndexFunc(svc.targets, func(list []*target) bool { return slices.Contains(list, t) })

@@ -31,7 +31,8 @@ func (e *Engine) launch(ctx context.Context, running *sync.WaitGroup, t *target,
 	} else {
 		p = new(healthcheck.Polled)
 	}
-	*p = healthcheck.Polled{Target: healthcheck.Target{Check: *t.Check, Place: t.Place}, Mark: mark, Deadline: t.began.Add(t.timeout()), Owner: t}
+	*p = healthcheck.Polled{Target: healthcheck.Target{Check: *t.Check, Place: t.Place}, Mark: mark, Deadline: t.began.Add(t.timeout()),
+		Owner: t}
 	p.Target.Check.Timeout = t.timeout()
 	if e.opts.Poller != nil && e.opts.Poller.Start(p) {
 		t.polled = p

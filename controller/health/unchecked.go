@@ -5,8 +5,8 @@ import (
 	"github.com/drover-lb/drover/internal/health/panicmode"
 )
 
-// keepFloor spares as many servers with [healthcheck.CauseListenerGone] as the floor of a service needs. No check confirms these reports, and the
-// programs may only have moved into containers.
+// keepFloor spares as many servers with [healthcheck.CauseListenerGone] as the floor of a service needs. No check confirms these reports,
+// and the programs may only have moved into containers.
 func (e *Engine) keepFloor(svc *service) {
 	var inService, out []*Input // reported servers, by their previous state
 	all, serving := 0, 0

@@ -75,5 +75,6 @@ func (r *reloader) reload(ctx context.Context, why string) {
 
 // reject adds an event for a file that is rejected.
 func (r *reloader) reject(why string, err error) {
-	r.events.Add(slog.LevelError, notifyconf.Reload, "configuration rejected (%s), the previous one stays in effect: %s", why, strings.ReplaceAll(err.Error(), "\n", "; "))
+	r.events.Add(slog.LevelError, notifyconf.Reload, "configuration rejected (%s), the previous one stays in effect: %s", why,
+		strings.ReplaceAll(err.Error(), "\n", "; "))
 }

@@ -49,7 +49,8 @@ func readPassword(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if b, err = textfile.Decode(b); err != nil {
+	b, err = textfile.Decode(b)
+	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	s := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")

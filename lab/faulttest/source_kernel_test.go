@@ -47,7 +47,8 @@ func (w *sourceWriter) write(h *host) error {
 	w.weight++
 	var response admin.Changed
 	o := &operation{key: sourceName, value: fmt.Sprint(w.weight), begin: w.c.log.now(), via: h.name, round: w.c.clients.round.Load()}
-	err := h.api.Do(ctx, http.MethodPut, api.GetSource.Path(api.With("name", sourceName)), admin.Change{Content: sourceContent(w.weight)}, &response)
+	err := h.api.Do(ctx, http.MethodPut, api.GetSource.Path(api.With("name", sourceName)), admin.Change{Content: sourceContent(w.weight)},
+		&response)
 	o.end, o.outcome, o.stored = w.c.log.now(), outcomeOf(err), response.Stored
 	o.text = fmt.Sprintf("%s: weight %d: version %s is on %v: %v", h.name, w.weight, response.Version, response.Stored, err)
 	w.c.log.logf("source", "%s", o)

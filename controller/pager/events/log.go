@@ -53,7 +53,8 @@ func (e *Log) Add(level slog.Level, kind, format string, args ...any) {
 // Put is like [Log.Send], but sends notifications only if send is set.
 func (e *Log) Put(x notify.Event, send bool) {
 	level := x.Level
-	if x.Kind == notifyconf.Health && x.Service != "" && x.State != "" && e.repeats.omits(&x) {
+	ofServer := x.Kind == notifyconf.Health && x.Service != "" && x.State != ""
+	if ofServer && e.repeats.omits(&x) {
 		level = slog.LevelDebug
 	}
 	e.log.Log(context.Background(), level, x.Text, "event", x.Kind)

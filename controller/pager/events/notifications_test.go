@@ -36,7 +36,8 @@ func TestSeenByAll(t *testing.T) {
 	ev.Drained(health.Event{Service: "web", Server: "web1"})
 	ev.Send(notify.Event{Kind: notifyconf.Health, Server: "web1", Text: "x"})
 	ev.sinkProblem(slog.LevelError, "ops", "x")
-	for _, kind := range []string{notifyconf.Role, notifyconf.Tracker, notifyconf.Conflict, notifyconf.Gossip, notifyconf.Spec, notifyconf.Late} {
+	for _, kind := range []string{notifyconf.Role, notifyconf.Tracker, notifyconf.Conflict, notifyconf.Gossip, notifyconf.Spec,
+		notifyconf.Late} {
 		ev.Add(slog.LevelInfo, kind, "x")
 	}
 	var got []string
@@ -81,8 +82,10 @@ func newStandalone(t *testing.T) (ev *Log, sinks *Notifications, got chan map[st
 	if err != nil {
 		t.Fatal(err)
 	}
-	sinks.SetSinks([]notifyconf.Sink{{Name: "ops", Events: notifyconf.DefaultKinds(), Timeout: time.Minute, Webhook: &notifyconf.Webhook{URL: srv.URL}},
-		{Name: "broken", Events: []string{notifyconf.Role}, Timeout: time.Minute, Script: &notifyconf.Script{Command: []string{"/none/such"}, User: "nobody"}}})
+	sinks.SetSinks([]notifyconf.Sink{{Name: "ops", Events: notifyconf.DefaultKinds(), Timeout: time.Minute,
+		Webhook: &notifyconf.Webhook{URL: srv.URL}},
+		{Name: "broken", Events: []string{notifyconf.Role}, Timeout: time.Minute,
+			Script: &notifyconf.Script{Command: []string{"/none/such"}, User: "nobody"}}})
 	t.Cleanup(srv.Close)
 	runtest.Start(t, sinks.Run)
 	return ev, sinks, got
@@ -195,7 +198,8 @@ func TestKindsOfEvents(t *testing.T) {
 	if len(seen) < 10 {
 		t.Errorf("found only %v", seen)
 	}
-	byConstant := []string{notifyconf.Role, notifyconf.Health, notifyconf.Drain, notifyconf.Weights, notifyconf.Reload, notifyconf.Notify, notifyconf.Verdict, notifyconf.RoleHook}
+	byConstant := []string{notifyconf.Role, notifyconf.Health, notifyconf.Drain, notifyconf.Weights, notifyconf.Reload, notifyconf.Notify,
+		notifyconf.Verdict, notifyconf.RoleHook}
 	for _, k := range notifyconf.Kinds {
 		if !seen[k] && !slices.Contains(byConstant, k) {
 			t.Errorf("no event has the kind %s", k)

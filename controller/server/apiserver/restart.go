@@ -15,7 +15,8 @@ func (s *Server) restartRoute() routes.Route {
 
 func (s *Server) speakerRestartRoute() routes.Route {
 	return routes.Route{Roles: routes.SocketOnly,
-		Handler: routes.WithoutBody(api.AwaitSpeakerRestart, s.director.AwaitSpeakerRestart), Doc: "Wait until the speaker of this host may restart"}
+		Handler: routes.WithoutBody(api.AwaitSpeakerRestart, s.director.AwaitSpeakerRestart),
+		Doc:     "Wait until the speaker of this host may restart"}
 }
 
 func (s *Server) releaseRoute() routes.Route {

@@ -26,9 +26,10 @@ func (s *Server) rolloutRoutes() routes.Table {
 		Doc: "Undo the latest change or restore a version, as drover rollback does\nIt never restarts the drain of a command. " +
 			"force and allow_outage need the role admin. An operator gets no secrets.",
 	}, {
-		Roles:   routes.Viewers,
-		Handler: routes.WithoutBody(api.GetVerifications, func(context.Context) ([]admin.Verification, error) { return s.Rollout.Verifications(), nil }),
-		Doc:     "List the latest changes with verify_seconds that this director has received since its start, with their outcomes",
+		Roles: routes.Viewers,
+		Handler: routes.WithoutBody(api.GetVerifications,
+			func(context.Context) ([]admin.Verification, error) { return s.Rollout.Verifications(), nil }),
+		Doc: "List the latest changes with verify_seconds that this director has received since its start, with their outcomes",
 	}}
 }
 

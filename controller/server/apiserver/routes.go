@@ -66,9 +66,10 @@ func (s *Server) stateRoutes() routes.Table {
 		Roles: routes.Admins, Handler: routes.WithBody(api.TestSinks, s.testSinks),
 		Doc: "Send a test event to one recipient, or to all",
 	}, {
-		Roles:   routes.Admins,
-		Handler: routes.WithoutBody(api.GetTimeouts, func(ctx context.Context) ([]api.NodeTimeouts, error) { return s.timeouts(ctx, api.Timeouts{}) }),
-		Doc:     "Get the timeouts of idle connections on all directors, in seconds",
+		Roles: routes.Admins,
+		Handler: routes.WithoutBody(api.GetTimeouts,
+			func(ctx context.Context) ([]api.NodeTimeouts, error) { return s.timeouts(ctx, api.Timeouts{}) }),
+		Doc: "Get the timeouts of idle connections on all directors, in seconds",
 	}, {
 		Roles: routes.Admins, Handler: routes.WithBody(api.SetTimeouts, s.setTimeouts),
 		Doc: "Set the timeouts of idle connections on all directors, in seconds\n0 keeps a timeout.",
@@ -131,9 +132,10 @@ func (s *Server) clusterRoutes() routes.Table {
 		Roles: routes.Operators, Handler: routes.WithBody(api.HandOver, s.serveHandover),
 		Doc: "Move VIPs to another director\nAn operator must set to, and may set neither group nor force.",
 	}, {
-		Roles:   routes.Admins,
-		Handler: routes.WithBody(api.SetMaintenance, func(ctx context.Context, x api.Maintenance) (api.Maintenance, error) { return x, s.maintenance(ctx, x) }),
-		Doc:     "Keep this director from becoming active, or allow it again",
+		Roles: routes.Admins,
+		Handler: routes.WithBody(api.SetMaintenance,
+			func(ctx context.Context, x api.Maintenance) (api.Maintenance, error) { return x, s.maintenance(ctx, x) }),
+		Doc: "Keep this director from becoming active, or allow it again",
 	}, {
 		Roles: routes.Admins, Handler: routes.WithBody(api.ForgetMember, s.forgetMember),
 		Doc: "Forget a member of a pool that has left, or whose agent and checks fail\nIts drains stay in the specification until " +

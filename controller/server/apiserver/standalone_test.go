@@ -88,7 +88,8 @@ services:
 	var changed admin.Changed
 	edit := func(old, new string) {
 		t.Helper()
-		if ask("PUT", "/v1/spec", admin.Change{Content: strings.Replace(inForce("").Content, old, new, 1), Who: "me", What: "an edit"}, &changed) != 200 {
+		if ask("PUT", "/v1/spec", admin.Change{Content: strings.Replace(inForce("").Content, old, new, 1), Who: "me", What: "an edit"},
+			&changed) != 200 {
 			t.Fatal("the edit was rejected")
 		}
 	}
@@ -127,7 +128,8 @@ services:
 	if ask("GET", "/v1/cluster", nil, &c); len(c.Groups) != 1 || c.Groups[0].Active != c.Node || len(c.Groups[0].VIPs) != 1 || len(c.Warnings) > 0 {
 		t.Errorf("status: %+v", c)
 	}
-	for target, in := range map[string]any{"/v1/handover": gossip.Handover{}, "/v1/maintenance": api.Maintenance{On: true}, "/v1/keys": api.Key{Op: "list"}} {
+	for target, in := range map[string]any{"/v1/handover": gossip.Handover{}, "/v1/maintenance": api.Maintenance{On: true},
+		"/v1/keys": api.Key{Op: "list"}} {
 		var rejected admin.Error
 		if status := ask("POST", target, in, &rejected); status != 422 || !strings.HasPrefix(rejected.Text, "this is a standalone director: ") {
 			t.Errorf("%s: %d %s", target, status, rejected.Text)

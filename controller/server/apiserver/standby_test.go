@@ -69,8 +69,11 @@ routes: [{host: shop.example, pool: shop}, {pool: web}]
 
 	// A deployer sees its pool. A drain may name a pool if the server is in no other one.
 	visible, err := s.client("deployer").Pools(t.Context())
-	if err != nil || len(visible) != 1 || visible[0].Servers[0].Name != "front1" || visible[0].Servers[0].State != admin.Drained {
-		t.Errorf("the deployer's pools: %+v, %v", visible, err)
+	if err != nil || len(visible) != 1 {
+		t.Fatalf("the deployer's pools: %+v, %v", visible, err)
+	}
+	if first := visible[0].Servers[0]; first.Name != "front1" || first.State != admin.Drained {
+		t.Errorf("the deployer's first server: %+v", first)
 	}
 	for request, want := range map[string]int{"web front1": 200, "shop shop1": 403} { // the service web lacks front1
 		service, server, _ := strings.Cut(request, " ")

@@ -30,7 +30,8 @@ func (d *recordingDirector) Lacks(string) string { return "" }
 
 func (d *recordingDirector) Drain(ctx context.Context, q admin.Drain) (*admin.Changed, error) {
 	content := fmt.Sprintf("%s/%s, end: %t", q.Service, q.Server, q.End)
-	return d.Change(ctx, admin.Change{Content: content, Who: q.Who, DryRun: q.DryRun, IfVersion: cmp.Or(q.IfVersion, d.versions[0].Version)}, "")
+	return d.Change(ctx, admin.Change{Content: content, Who: q.Who, DryRun: q.DryRun, IfVersion: cmp.Or(q.IfVersion, d.versions[0].Version)},
+		"")
 }
 
 func (d *recordingDirector) Services(context.Context) (*api.Services, error) {

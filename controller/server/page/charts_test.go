@@ -16,7 +16,8 @@ func TestChartRows(t *testing.T) {
 	observer := newChartRows(func(all map[string]trends.Row) { rows = all })
 	for _, s := range []api.Service{
 		{Service: "TCP 192.0.2.10:80", Counts: api.Counts{Active: 3, Inactive: 4}, Traffic: api.Traffic{Connections: 100}, Servers: []api.Server{
-			{Name: "web1", State: admin.In, LastCheck: &healthcheck.LastCheck{Took: 0.002}}, {Name: "web2", State: api.Out}, {Name: "web3", State: api.Out, Drain: drained}}},
+			{Name: "web1", State: admin.In, LastCheck: &healthcheck.LastCheck{Took: 0.002}}, {Name: "web2", State: api.Out},
+			{Name: "web3", State: api.Out, Drain: drained}}},
 		{Service: "TCP 192.0.2.10:443", Counts: api.Counts{Active: 1}, Traffic: api.Traffic{Connections: 50}, Servers: []api.Server{
 			{Name: "web1", State: admin.In, LastCheck: &healthcheck.LastCheck{Took: 0.5}}, {Name: "web2", State: api.Out}}},
 	} {

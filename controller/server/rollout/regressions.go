@@ -133,8 +133,8 @@ func (g *regressions) isNew(p *problem.Problem) bool {
 func (g *regressions) persist(v *admin.Verdict, problems []problem.Problem) bool {
 	return slices.ContainsFunc(v.Problems, func(p problem.Problem) bool {
 		s := p.Key()
-		return harmful(&p) && !lingers(&p) && !g.before[s] &&
-			slices.ContainsFunc(problems, func(o problem.Problem) bool { return o.Key() == s })
+		regression := harmful(&p) && !lingers(&p) && !g.before[s]
+		return regression && slices.ContainsFunc(problems, func(o problem.Problem) bool { return o.Key() == s })
 	})
 }
 

@@ -55,7 +55,8 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 // remedy returns what would bring back a real server that is down.
 func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause healthcheck.Cause) string {
 	closed := cause == healthcheck.CauseRefused || cause == healthcheck.CauseNotListening
-	atVIP := cause == healthcheck.CauseNotListening || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.Path != spec.PathRIP })
+	atVIP := cause == healthcheck.CauseNotListening ||
+		slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.Path != spec.PathRIP })
 	port, last := cmp.Or(r.Port, svc.FirstPort()), cmp.Or(v.local.lastCheck(r.DestKey), &healthcheck.LastCheck{})
 	if len(svc.Checks) == 1 && cause == healthcheck.CauseRefused {
 		port = cmp.Or(svc.Checks[0].Port, port) // such as the health port of kube-proxy

@@ -19,7 +19,8 @@ import (
 
 // evaluateIncidents passes the problems of a survey to the pager, with those that only incidents have. It reports whether the next survey
 // may cause a message.
-func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Services, problems []problem.Problem, starting bool) (pending bool) {
+func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Services, problems []problem.Problem,
+	starting bool) (pending bool) {
 	full, node := s.o.Planned.fullSpec(), s.director.Node
 	forgetAfter := cmp.Or(s.director.Specification.Own().Cluster, s.director.Settings).ForgetAfter
 	return s.o.Pager.Evaluate(&incident.Site{Time: work.Now, Starting: starting, Cluster: work.Cluster, Spec: full,

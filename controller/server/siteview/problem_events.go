@@ -33,7 +33,8 @@ func (c *changes) events(v *admin.Verdict, cluster *api.Cluster) (out []notify.E
 		return p.Is(problem.CertificateExpires) &&
 			slices.ContainsFunc(v.Problems, func(q problem.Problem) bool { return q.Is(problem.CertificateExpired) && q.Subject == p.Subject })
 	})
-	if certificates := slices.DeleteFunc(slices.Clone(news), func(p problem.Problem) bool { return !p.OfCertificate() }); len(certificates) > 0 {
+	if certificates := slices.DeleteFunc(slices.Clone(news),
+		func(p problem.Problem) bool { return !p.OfCertificate() }); len(certificates) > 0 {
 		out = append(out, certificateEvent(certificates, cluster))
 		if len(certificates) == len(news) && !c.stateChanged {
 			news, c.begun = nil, nil

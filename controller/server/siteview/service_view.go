@@ -111,7 +111,8 @@ func encodeCounters(table []ipvs.ServiceEntry, drains map[[2]string]directorstat
 }
 
 // fill sets the counters from a service, whose key has the given text. servers has room for each real server.
-func (s *serviceCounters) fill(e *ipvs.ServiceEntry, key string, servers []serverCounters, drains map[[2]string]directorstatus.DrainStatus) {
+func (s *serviceCounters) fill(e *ipvs.ServiceEntry, key string, servers []serverCounters,
+	drains map[[2]string]directorstatus.DrainStatus) {
 	s.Traffic = trafficOf(&e.Stats)
 	clear(s.Servers)
 	for j := range e.Destinations {
@@ -306,7 +307,8 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
 	}
-	if member && a.state == cluster.Failed.String() && len(svc.Checks) == 0 && d.State == admin.In {
+	unreachable := member && a.state == cluster.Failed.String()
+	if unreachable && len(svc.Checks) == 0 && d.State == admin.In {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored,
 			Text:   "it still gets connections although its agent is unreachable, because the service has no checks",
 			Change: "add checks to the service, or take it out: drover server drain " + shellWord(a.name)})
@@ -396,7 +398,7 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, member bool) []api.Reason {
 	how := ""
 	switch {
-	case d.Drain == nil || !r.Drain.On && d.State != admin.Draining:
+	case d.Drain == nil || (!r.Drain.On && d.State != admin.Draining):
 	case d.State == api.Out && d.Drain.Then == spec.DrainRemove:
 		how = "was removed from the table by its drain"
 	case d.State == admin.In:

@@ -61,10 +61,12 @@ func TestServices(t *testing.T) {
 		return []gossip.AgentVIP{{Address: ip("192.0.2.10"), Ready: ready, Phase: phase, Reason: reason}}
 	}
 	agents := []agentView{
-		{"draining", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.31"), Weight: 5, Draining: true, VIPs: vip(true, "silent", "")}},
+		{"draining", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.31"), Weight: 5, Draining: true,
+			VIPs: vip(true, "silent", "")}},
 		{"gone", "left", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.32"), Weight: 1}},
 		{"good", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.33"), Weight: 7, VIPs: vip(true, "silent", ""),
-			Repairs: []admin.Repair{{When: time.Now().Add(-time.Hour), What: "an old one"}, {When: time.Now().Add(-time.Minute), What: "192.0.2.99 was taken off", VIP: ip("192.0.2.99")}, // of another service
+			Repairs: []admin.Repair{{When: time.Now().Add(-time.Hour), What: "an old one"},
+				{When: time.Now().Add(-time.Minute), What: "192.0.2.99 was taken off", VIP: ip("192.0.2.99")}, // of another service
 				{When: time.Now().Add(-time.Minute), What: "192.0.2.10 was taken off", VIP: ip("192.0.2.10")}}}},
 		{"loud", "alive", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.34"), Weight: 1, VIPs: vip(false, "answered", "proxy")}},
 		{"mute", "failed", time.Time{}, &gossip.Agent{Pool: "web", Address: ip("10.0.0.35"), Weight: 1, VIPs: vip(true, "silent", "")}},
@@ -99,7 +101,8 @@ func TestServices(t *testing.T) {
 		{Service: "TCP 192.0.2.10:80", Server: "10.0.0.31:80", State: "draining", Until: now.Add(-time.Second), Text: "?"},
 	}}})
 	v := &view{node: "d1", now: now, drains: drains, lacking: map[string]string{"wbe": `no node is a member of pool "wbe"; there is: web`}, base: &f.Spec, full: &full, agents: agents, tables: map[string]tableCounters{"d1": here, "d2": there}, active: map[string]string{"default": "d1", "blue": ""},
-		errors: []directorstatus.ErrorStatus{{Change: "-a -t 192.0.2.10:80 -r 10.0.0.24:80", Service: "TCP 192.0.2.10:80", Server: "10.0.0.24:80", Error: "no room", Tries: 3}},
+		errors: []directorstatus.ErrorStatus{{Change: "-a -t 192.0.2.10:80 -r 10.0.0.24:80", Service: "TCP 192.0.2.10:80",
+			Server: "10.0.0.24:80", Error: "no room", Tries: 3}},
 		reasons: []func(*spec.Service, *spec.RealServer) []api.Reason{func(s *spec.Service, d *spec.RealServer) []api.Reason {
 			if s.Name == "web" && d.Name == "listed" {
 				return []api.Reason{{Source: "check", Text: "slow", Change: "be quick"}}
@@ -222,7 +225,8 @@ func TestMayLackVIP(t *testing.T) {
 	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo, so run there: " +
 		"drover doctor --role realserver"
 	agent := func(state string, ready bool) []agentView {
-		return []agentView{{"web1", state, time.Time{}, &gossip.Agent{Address: svc.RealServers[0].Addr, VIPs: []gossip.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
+		return []agentView{{"web1", state, time.Time{},
+			&gossip.Agent{Address: svc.RealServers[0].Addr, VIPs: []gossip.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
 	}
 	for _, tc := range []struct {
 		cause  healthcheck.Cause
@@ -268,7 +272,8 @@ func TestUpdateTimes(t *testing.T) {
 		state string
 		since int
 	}{
-		{in, admin.In, 0}, {in, admin.In, 0}, {drained, admin.Draining, 2}, {drained, admin.Draining, 2}, {none, api.Out, 4}, {none, api.Out, 4}, {in, admin.In, 6}, {none, api.Out, 7}, {unpooled, "", 0}, {in, admin.In, 9},
+		{in, admin.In, 0}, {in, admin.In, 0}, {drained, admin.Draining, 2}, {drained, admin.Draining, 2}, {none, api.Out, 4},
+		{none, api.Out, 4}, {in, admin.In, 6}, {none, api.Out, 7}, {unpooled, "", 0}, {in, admin.In, 9},
 	} {
 		m = updateTimes(m, step.s, at(i))
 		want := map[serverState]time.Time{key(step.state): at(step.since)}
@@ -303,9 +308,12 @@ func TestAnycastServices(t *testing.T) {
 		return tableCounters{"TCP 198.51.100.10:80": {Traffic: x, Servers: map[string]*serverCounters{"10.0.0.11:80": {Weight: 1, Counts: c, Traffic: x}}}}
 	}
 	v := &view{node: "d1", now: time.Now(), base: &f.Spec, full: &f.Spec, tables: map[string]tableCounters{"d1": table(1), "d2": table(10), "d3": table(100)}, active: map[string]string{"default": "d2"},
-		routing: map[string]*gossip.Routing{"d1": routing("established", ""), "d2": routing("established", "it is in maintenance"), "d3": routing("active", ""), "d4": {}}}
+		routing: map[string]*gossip.Routing{"d1": routing("established", ""), "d2": routing("established", "it is in maintenance"),
+			"d3": routing("active", ""), "d4": {}}}
 	s := v.services()[0]
-	if fmt.Sprint(s.Directors, s.Behind) != "[d1 d2 d3] map[d2:it is in maintenance d3:no router has a session with it]" || s.Announce != "bgp" || s.Active != "d2" || len(s.Reasons) != 0 || s.State != admin.In {
+	const directors = "[d1 d2 d3] map[d2:it is in maintenance d3:no router has a session with it]"
+	routed := fmt.Sprint(s.Directors, s.Behind) == directors && s.Announce == "bgp" && s.Active == "d2"
+	if !routed || len(s.Reasons) != 0 || s.State != admin.In {
 		t.Errorf("%+v", s)
 	}
 	if s.Counts.Active != 111 || s.Traffic.Connections != 111 {
@@ -316,7 +324,10 @@ func TestAnycastServices(t *testing.T) {
 		t.Errorf("synchronised directors: %+v, %+v", s.Counts, s.Traffic)
 	}
 	v.active["default"], v.routing = "", map[string]*gossip.Routing{"d3": routing("active", "")}
-	if s = v.services()[0]; s.State != admin.In || len(s.Reasons) != 2 || s.Reasons[0].Source != "election" || s.Reasons[1].Text != "198.51.100.10 is not advertised to any router" {
+	s = v.services()[0]
+	explained := len(s.Reasons) == 2 && s.Reasons[0].Source == "election" &&
+		s.Reasons[1].Text == "198.51.100.10 is not advertised to any router"
+	if s.State != admin.In || !explained {
 		t.Errorf("%+v", s)
 	}
 }

@@ -1,5 +1,5 @@
-// Package nomajority starts the service of a director that has no majority, after probes have found no other host with its VIPs. The election
-// decides whether the director may serve, and for how long.
+// Package nomajority starts the service of a director that has no majority, after probes have found no other host with its VIPs. The
+// election decides whether the director may serve, and for how long.
 package nomajority
 
 import (

@@ -54,5 +54,5 @@ func awaitClose(ctx context.Context, t *clusterconf.Tracker) error {
 // declined reports whether a run has failed with a response of the checked program, or with an exit status.
 func declined(err error) bool {
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	return ok && exit.Exited() || healthcheck.Declined(err)
+	return (ok && exit.Exited()) || healthcheck.Declined(err)
 }

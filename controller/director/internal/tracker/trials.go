@@ -20,7 +20,8 @@ import (
 
 // Digest identifies what a tracker runs, without the keys that only define the effect.
 func Digest(t *clusterconf.Tracker) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s %s %s %t", t.Command, t.User, checks.Fingerprint(t.Check), t.Target, t.Timeout, t.AwaitClose))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s %s %s %t", t.Command, t.User, checks.Fingerprint(t.Check), t.Target, t.Timeout,
+		t.AwaitClose))
 	return hex.EncodeToString(sum[:12])
 }
 
