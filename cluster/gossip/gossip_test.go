@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -63,11 +64,11 @@ func TestNewKeeper(t *testing.T) {
 			t.Fatal(err)
 		}
 		roles := make(chan election.RoleChange, 10)
-		k, err := NewKeeper(o, n, true, tc.known, "", quiet, lease.Options{Role: func(r election.RoleChange) { roles <- r }})
+		k, err := NewKeeper(o, n, true, tc.known, "", quiet, lease.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		stop := runtest.Start(t, k.Run)
+		stop := runtest.Start(t, func(ctx context.Context) error { return k.Run(ctx, roleRecorder{roles: roles}) })
 		if err := k.SetEligible(t.Context(), "default", true, ""); err != nil {
 			t.Fatal(err)
 		}
@@ -110,3 +111,10 @@ func TestPreemptDelay(t *testing.T) {
 		}
 	}
 }
+
+type roleRecorder struct {
+	lease.Unobserved
+	roles chan<- election.RoleChange
+}
+
+func (r roleRecorder) Role(c election.RoleChange) { r.roles <- c }

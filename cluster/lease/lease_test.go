@@ -42,6 +42,7 @@ type packet struct {
 // node is a keeper that records its callbacks.
 type node struct {
 	*Keeper
+	changes   changeRecorder
 	mu        sync.Mutex
 	callbacks []note
 }
@@ -78,23 +79,21 @@ func inMeshOf(t *testing.T, dir string, f func(t *testing.T, m *mesh)) {
 				voters, _ = OpenVoters(dir, self)
 			}
 			k, err := New(Options{
-				Voters:   voters,
-				Config:   config(self),
-				Now:      func() time.Duration { return time.Hour + time.Since(start) },
-				Send:     func(to string, message []byte) { m.send(self, to, message) },
-				Role:     func(r election.RoleChange) { add(r.Role.String(), r.Until) },
-				Extended: func(_ string, until time.Duration) { add("extended", until) },
+				Voters: voters,
+				Config: config(self),
+				Now:    func() time.Duration { return time.Hour + time.Since(start) },
+				Send:   func(to string, message []byte) { m.send(self, to, message) },
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			n.Keeper = k
+			n.Keeper, n.changes = k, changeRecorder{add: add}
 			m.nodes[self] = n
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		for _, n := range m.nodes {
 			go func() {
-				if err := n.Run(ctx); err != nil {
+				if err := n.Run(ctx, n.changes); err != nil {
 					t.Errorf("Run: %v", err)
 				}
 			}()
@@ -394,7 +393,7 @@ func TestCallsWithoutRun(t *testing.T) {
 			t.Errorf("%s before Run: %v", name, err)
 		}
 	}
-	if err := k.Run(ctx); err != nil {
+	if err := k.Run(ctx, Unobserved{}); err != nil {
 		t.Fatal(err)
 	}
 	for name, call := range calls {
@@ -417,7 +416,7 @@ func TestConfirmEndsWithRun(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		go k.Run(ctx)
+		go k.Run(ctx, Unobserved{})
 		go func() { ended <- k.Confirm(t.Context(), group, election.Version{Epoch: 1}) }()
 		synctest.Wait()
 		stop()
@@ -479,15 +478,14 @@ func TestLate(t *testing.T) {
 		c.Voters, c.Candidates = []string{"d1"}, nil
 		k, err := New(Options{
 			Config: c, Send: func(string, []byte) {},
-			Now:  func() time.Duration { return time.Hour + time.Since(start) + time.Duration(stopped.Load()) },
-			Late: func(by time.Duration) { reported <- by },
+			Now: func() time.Duration { return time.Hour + time.Since(start) + time.Duration(stopped.Load()) },
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		go func() {
-			if err := k.Run(ctx); err != nil {
+			if err := k.Run(ctx, lateRecorder{reported: reported}); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -552,7 +550,7 @@ func TestRequestsWhileSuspended(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go func() {
-			if err := w.Run(ctx); err != nil {
+			if err := w.Run(ctx, Unobserved{}); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -608,3 +606,19 @@ func TestReleaseThatOvertakesRenewalIsKept(t *testing.T) {
 		t.Errorf("the release was dropped: %+v", got)
 	}
 }
+
+// changeRecorder passes on the roles of a node and the extensions of its lease.
+type changeRecorder struct {
+	Unobserved
+	add func(what string, until time.Duration)
+}
+
+func (c changeRecorder) Role(r election.RoleChange)             { c.add(r.Role.String(), r.Until) }
+func (c changeRecorder) Extended(_ string, until time.Duration) { c.add("extended", until) }
+
+type lateRecorder struct {
+	Unobserved
+	reported chan<- time.Duration
+}
+
+func (l lateRecorder) Late(by time.Duration) { l.reported <- by }

@@ -118,7 +118,7 @@ func TestNotesAfterShutdown(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		stop()
-		if err := k.Run(ctx); err != nil {
+		if err := k.Run(ctx, Unobserved{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -156,7 +156,7 @@ func TestAcknowledgedVersionIsStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { _ = k.Run(t.Context()) })
+	running.Go(func() { _ = k.Run(t.Context(), Unobserved{}) })
 	t.Cleanup(running.Wait)
 	v := election.Version{Epoch: 7, Index: 3}
 	if err := k.SetVersions(t.Context(), election.Version{}, v); err != nil {

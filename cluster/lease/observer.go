@@ -1,13 +1,12 @@
 package lease
 
 import (
-	"context"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
 )
 
-// Observer receives what the election decides. The goroutine of [Keeper.RunWith] calls its methods, so they must not block.
+// Observer receives what the election decides. The goroutine of [Keeper.Run] calls its methods, so they must not block.
 type Observer interface {
 	// Role is called for every change of this node's role, in order. After Yielding, the keeper waits for [Keeper.Yielded].
 	Role(election.RoleChange)
@@ -20,8 +19,10 @@ type Observer interface {
 	Late(by time.Duration)
 }
 
-// RunWith is like [Keeper.Run], and passes the decisions to o. An observer can thus be built from parts that use the keeper.
-func (k *Keeper) RunWith(ctx context.Context, o Observer) error {
-	k.opts.Role, k.opts.Extended, k.opts.Event, k.opts.Late = o.Role, o.Extended, o.Event, o.Late
-	return k.Run(ctx)
-}
+// Unobserved is the observer of a node that only votes. Other observers can embed it.
+type Unobserved struct{}
+
+func (Unobserved) Role(election.RoleChange)       {}
+func (Unobserved) Extended(string, time.Duration) {}
+func (Unobserved) Event(election.Event)           {}
+func (Unobserved) Late(time.Duration)             {}

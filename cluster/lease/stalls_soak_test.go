@@ -66,20 +66,11 @@ func runNode(args []string) error {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	var k *Keeper
-	k, err = New(Options{
+	k, err := New(Options{
 		Config: election.Config{Self: self, Candidate: self[0] == 'd', Voters: voters, Candidates: voters[:2], Groups: []string{"g"}, Lease: 350 * time.Millisecond,
 			PreemptDelay: -1, Incarnation: rand.Uint64() | 1, Seed: rand.Uint64(), Epoch: uint64(time.Now().UnixMilli()), Longest: most},
 		Notes: notes,
 		Send:  func(to string, b []byte) { _, _ = conn.WriteToUDP(b, addrs[to]) },
-		Role: func(r election.RoleChange) {
-			fmt.Println(self, int64(Now()), r.Role, int64(r.Until), r.Why)
-			if r.Role == election.Yielding {
-				go func() { _ = k.Yielded(ctx, "g") }()
-			}
-		},
-		Extended: func(_ string, until time.Duration) { fmt.Println(self, int64(Now()), "extended", int64(until)) },
-		Event:    func(e election.Event) { fmt.Println(self, int64(Now()), "event", e.Lease, e.Why) },
 	})
 	if err != nil {
 		return err
@@ -101,8 +92,28 @@ func runNode(args []string) error {
 		_, _ = bufio.NewReader(os.Stdin).ReadByte()
 		stop()
 	}()
-	return k.Run(ctx)
+	return k.Run(ctx, printer{self: self, yield: func() { _ = k.Yielded(ctx, "g") }})
 }
+
+// printer prints the decisions of a node for the test, and yields at once.
+type printer struct {
+	Unobserved
+	self  string
+	yield func()
+}
+
+func (p printer) Role(r election.RoleChange) {
+	fmt.Println(p.self, int64(Now()), r.Role, int64(r.Until), r.Why)
+	if r.Role == election.Yielding {
+		go p.yield()
+	}
+}
+
+func (p printer) Extended(_ string, until time.Duration) {
+	fmt.Println(p.self, int64(Now()), "extended", int64(until))
+}
+
+func (p printer) Event(e election.Event) { fmt.Println(p.self, int64(Now()), "event", e.Lease, e.Why) }
 
 // held is a period during which a node held the group.
 type held struct {

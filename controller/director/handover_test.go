@@ -127,6 +127,6 @@ func soleVoter(t *testing.T) *Director {
 		c = clusterOf(o, n, k)
 		useFile(t, c, &spec.File{Cluster: o, Replicated: true, Unknown: true})
 	})
-	runtest.Start(t, func(ctx context.Context) error { return k.RunWith(ctx, roleRecorder{c.roles}) })
+	runtest.Start(t, func(ctx context.Context) error { return k.Run(ctx, roleRecorder{c.roles}) })
 	return withRoles(c)
 }

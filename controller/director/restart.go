@@ -71,7 +71,7 @@ func (d *Director) runElection(ctx context.Context) error {
 		d.Roles.leave()
 		stopVoting()
 	})()
-	err := d.Election.RunWith(voting, d.elections)
+	err := d.Election.Run(voting, d.elections)
 	close(d.release.done)
 	if err != nil || !wakeup.Sleep(ctx, killWait) {
 		return err

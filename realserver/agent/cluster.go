@@ -172,7 +172,7 @@ func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *agent
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.node.Run(ctx) })
 	if m.keeper != nil {
-		group.Go(func() error { return m.keeper.Run(ctx) })
+		group.Go(func() error { return m.keeper.Run(ctx, lease.Unobserved{}) })
 		group.Go(func() error {
 			gossip.AnnounceGateways(ctx, m.node, cfg().Cluster, m.log, hostaddr.OnlyGateway)
 			return nil

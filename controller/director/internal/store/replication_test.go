@@ -75,7 +75,7 @@ func replicating(t *testing.T, net *clustertest.Network, name string, seeds ...s
 		t.Fatal(err)
 	}
 	role := &testRole{now: election.RoleChange{Role: election.Standby}, changed: make(chan struct{})}
-	runtest.Start(t, func(ctx context.Context) error { return k.RunWith(ctx, role) })
+	runtest.Start(t, func(ctx context.Context) error { return k.Run(ctx, role) })
 	n, _ = gossiptest.JoinWith(t, net, name, cluster.Director, func(n *cluster.Node) {
 		others := peers.New(n, o, k)
 		st, err := Open(Options{Settings: o, Node: n, Election: k, Peers: others, Logs: logs, File: file, Path: "d.yaml", DataDir: dir,

@@ -46,7 +46,7 @@ func Run(t *testing.T, f func(*testing.T, *Pair)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go func() { _ = k.Run(t.Context()) }()
+		go func() { _ = k.Run(t.Context(), lease.Unobserved{}) }()
 		o := &clusterconf.Options{Name: "d1", Groups: []string{"default"}, Sync: clusterconf.Sync{Enabled: true},
 			Voters: []clusterconf.Voter{{Name: "d1", Director: true}, {Name: "d2", Director: true}, {Name: "w"}}}
 		others := peers.New(d1, o, k)
