@@ -26,5 +26,5 @@ func addRepair(list []admin.Repair, vip netip.Addr, what string, now time.Time) 
 	case len(list) == maxRepairs:
 		list = slices.Delete(list, 0, 1)
 	}
-	return append(list, admin.Repair{now, what, vip})
+	return append(list, admin.Repair{When: now, What: what, VIP: vip})
 }

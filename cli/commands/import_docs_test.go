@@ -45,7 +45,7 @@ func TestExamplesOfImports(t *testing.T) {
 			continue
 		}
 		if !*golden.Update {
-			t.Errorf("the examples in %s are outdated: go test ./cmd/drover -run TestExamplesOfImports -update", path)
+			t.Errorf("the examples in %s are outdated: go test ./cli/commands -run TestExamplesOfImports -update", path)
 		} else {
 			filetest.Write(t, path, text)
 		}

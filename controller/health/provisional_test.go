@@ -49,16 +49,17 @@ func (n *network) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (in
 	select {
 	case <-ctx.Done():
 		if state == 'h' {
-			return healthcheck.AsConfigured, &healthcheck.StalledError{"connected, but no answer", &healthcheck.TimeoutError{t.Check.Timeout}}
+			return healthcheck.AsConfigured, &healthcheck.StalledError{Text: "connected, but no answer",
+				Err: &healthcheck.TimeoutError{After: t.Check.Timeout}}
 		}
-		return healthcheck.AsConfigured, &healthcheck.TimeoutError{t.Check.Timeout}
+		return healthcheck.AsConfigured, &healthcheck.TimeoutError{After: t.Check.Timeout}
 	case <-time.After(takes):
 	}
 	if (state == 'c' || state == 'n') && t.Check.Kind != checks.ICMP {
-		return healthcheck.AsConfigured, &healthcheck.ReplyError{&healthcheck.RejectedError{errors.New("connection refused")}}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: &healthcheck.RejectedError{Err: errors.New("connection refused")}}
 	}
 	if state == 'r' || t.Check.HTTP.URI == "/typo" {
-		return healthcheck.AsConfigured, &healthcheck.ReplyError{errors.New("status 503")}
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: errors.New("status 503")}
 	}
 	return healthcheck.AsConfigured, nil
 }
