@@ -21,6 +21,7 @@ type http1Downstream struct {
 	served     bool // the connection has had a request
 	halfClosed bool // the client has closed its side of the connection
 	scheduled  bool // Continue will process the input
+	streamed   bool // the last response was a stream, whose consumer may still be working through its end
 
 	current *http1Exchange // non-nil in the phases receiving and responding
 }
@@ -336,6 +337,10 @@ func (d *http1Downstream) end(c conclusion) {
 		d.resume()
 		return
 	}
+	d.streamed = c.kind == completed && x.trip.awaitsConsumer()
+	if d.streamed {
+		d.AwaitReader(x.trip.readerTimeout(d.client))
+	}
 	d.w.http1Exchanges.put(x)
 	switch {
 	case c.kind == cancelled:
@@ -404,7 +409,7 @@ func (d *http1Downstream) Expired() {
 		d.probe()
 	case d.Blocked() && left > 0: // slow, but still reading
 		d.Expire(left)
-	case d.Blocked():
+	case d.Blocked() && !d.streamed:
 		w.counts.Refuse(stats.SlowReader)
 		d.Abort()
 	case d.phase == readingHeader:

@@ -219,7 +219,7 @@ func (h *http2Session) Expired() {
 		h.core.GoAway(http2.NoError, "")
 		h.close()
 		return
-	case c.Blocked() && w.Now()-max(c.LastSent(), c.LastDelivery()) >= limit:
+	case c.Blocked() && w.Now()-max(c.LastSent(), c.LastDelivery()) >= h.readerTimeout():
 		h.ending = true
 		h.eachStream(func(s *http2Downstream) { s.giveUp() })
 		c.Abort()
@@ -235,10 +235,17 @@ func (h *http2Session) Expired() {
 	}
 	// Active requests have the timeouts of their round trips.
 	h.eachStream(func(s *http2Downstream) {
-		if s.exchange.done && s.held.used() && w.Now()-max(s.backlog().last, c.LastDelivery()) >= limit {
+		if x := &s.exchange; x.done && s.held.used() && w.Now()-max(s.backlog().last, c.LastDelivery()) >= x.trip.readerTimeout(c) {
 			s.giveUp()
 		}
 	})
+}
+
+// readerTimeout returns how long the connection may take no data at all: the longest timeout of its responses.
+func (h *http2Session) readerTimeout() time.Duration {
+	longest := h.client.timeouts().Client
+	h.eachStream(func(s *http2Downstream) { longest = max(longest, s.exchange.trip.readerTimeout(h.client)) })
+	return longest
 }
 
 // drains reports whether the connection is being ended gracefully.
