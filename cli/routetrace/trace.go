@@ -213,10 +213,10 @@ func Explain(file *distconf.File, r *route.Request) Trace {
 
 // Shares returns the servers that can receive such a request while all are up.
 func Shares(p *distconf.Pool, r *route.Request) (out []Server) {
-	if p.Balance == distconf.Hashed && len(p.Names) == 0 {
+	if key, ok := hashKey(p, r); ok {
 		allUp := *p
 		allUp.FailClosed = false
-		if i, how := balance.New(&allUp, nil).Picker().Pick(0, 0, r.Key(&p.Hash), -1); how == balance.Picked {
+		if i, how := balance.New(&allUp, nil).Picker().Pick(0, 0, key, -1); how == balance.Picked {
 			s := &p.Servers[i]
 			return []Server{{Name: s.Name, Address: s.Endpoint().String(), Percent: 100}}
 		}
@@ -243,6 +243,14 @@ func Shares(p *distconf.Pool, r *route.Request) (out []Server) {
 		add(&n.Server, net.JoinHostPort(n.Host, strconv.Itoa(int(n.Address.Port()))))
 	}
 	return out
+}
+
+// hashKey returns the key of a request, and whether the file alone shows which server that selects.
+func hashKey(p *distconf.Pool, r *route.Request) (key uint64, ok bool) {
+	if p.Balance != distconf.Hashed || len(p.Names) > 0 {
+		return 0, false
+	}
+	return r.Key(&p.Hash)
 }
 
 // refusals explains why requests are rejected.

@@ -75,6 +75,30 @@ func (r ring) home(key uint64, in []bool) int {
 	return -1
 }
 
+// hashes reports whether the ring selects the server for a key.
+func (p *Pool) hashes(key uint64) bool { return p.config.Balance == distconf.Hashed && key != NoKey }
+
+// keepsSession reports whether a request with a key waits for a server that has reached its connection limit, as a sticky session does.
+func (p *Pool) keepsSession(key uint64) bool {
+	h := &p.config.Hash
+	ofSessions := h.Factor == distconf.NoBalanceLimit && h.By != distconf.ByPath
+	return ofSessions && p.hashes(key) && p.config.Queue > 0
+}
+
+// isSettled reports whether a server, which may be -1, gets all of its keys: it is neither on trial nor in its slow start.
+func (p *Pool) isSettled(server int, now time.Duration) bool {
+	return server >= 0 && !p.servers[server].trial.Load() && p.share(server, now) == 1
+}
+
+// isBelowBound reports whether a server has less than Factor percent of its share of a total number of requests.
+func (p *Pool) isBelowBound(u *usable, server int, total uint64) bool {
+	if p.config.Hash.Factor == distconf.NoBalanceLimit {
+		return true
+	}
+	share := uint64(p.config.Hash.Factor) * total * uint64(p.config.Servers[server].Weight)
+	return uint64(p.servers[server].active.Load()) < (share+100*u.weight-1)/(100*u.weight)
+}
+
 // hashed selects the first server from key on whose load is below its bound (consistent hashing with bounded loads: Mirrokni, Thorup,
 // Zadimoghaddam, 2016). The bound is Factor percent of the server's share of all active requests, including this one.
 func (p *Pool) hashed(u *usable, now time.Duration, key uint64, avoid int) int {
@@ -97,8 +121,7 @@ func (p *Pool) hashed(u *usable, now time.Duration, key uint64, avoid int) int {
 			skipped = true
 			continue
 		}
-		share := uint64(p.config.Hash.Factor) * total * uint64(p.config.Servers[s].Weight)
-		if bound := (share + 100*u.weight - 1) / (100 * u.weight); uint64(p.servers[s].active.Load()) < bound && p.take(s, now) {
+		if p.isBelowBound(u, s, total) && p.take(s, now) {
 			return s
 		}
 	}

@@ -3,8 +3,6 @@ package balance
 import (
 	"math/rand/v2"
 	"time"
-
-	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // minShare is the part of its share that a server gets at the beginning of a slow start.
@@ -16,7 +14,7 @@ func (s *server) startRamp() { s.rampSince.Store(int64(max(time.Since(started), 
 // share returns the part of its usual requests that a server gets now, up to 1.
 func (p *Pool) share(server int, now time.Duration) float64 {
 	since := time.Duration(p.servers[server].rampSince.Load())
-	if since == 0 || now-since >= p.config.SlowStart {
+	if since == 0 || p.config.SlowStart == 0 || now-since >= p.config.SlowStart {
 		return 1
 	}
 	return max(float64(now-since)/float64(p.config.SlowStart), minShare)
@@ -30,7 +28,7 @@ const maxDraws = 32
 func (k *Picker) divert(server int, u *usable, now time.Duration, random, key uint64) int {
 	p := k.pool
 	var lots rand.PCG // the selection has used the bits of random and key
-	if p.config.Balance == distconf.Hashed {
+	if p.hashes(key) {
 		lots.Seed(key, 0)
 	} else {
 		lots.Seed(random, 0)

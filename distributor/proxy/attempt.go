@@ -73,9 +73,11 @@ type attemptOwner interface {
 func (a *attempt) aim(c *client, s *site, pool int, q *route.Request) {
 	a.client, a.site, a.pool, a.source = c, s, pool, q.Client
 	a.keep, a.avoid, a.session = -1, -1, -1
-	a.origin = originOf(q)
+	a.origin, a.key = originOf(q), balance.NoKey
 	if p := a.config(); p.Balance == distconf.Hashed {
-		a.key = q.Key(&p.Hash)
+		if key, ok := q.Key(&p.Hash); ok {
+			a.key = key
+		}
 	}
 }
 
@@ -123,6 +125,9 @@ func (a *attempt) try() {
 func (a *attempt) choose() balance.Outcome {
 	w := a.client.w
 	member, outcome := a.pick(w.picker(a.site, a.pool), w.Now(), a.key, a.origin)
+	if outcome == balance.Full && member >= 0 {
+		a.keep = member // so that it does not hold up the requests for other servers in the queue
+	}
 	if outcome != balance.Picked {
 		return outcome
 	}

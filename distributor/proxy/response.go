@@ -24,6 +24,7 @@ func (x *exchange) responseHeader(r *message.Response) {
 	if r.Status >= 400 && x.intercept(r) {
 		return
 	}
+	x.setCookieFlags(r)
 	x.rewritePaths(r)
 	lines := x.appendSession(w.added[:0], &r.Header)
 	if !x.changes.none() {
@@ -45,10 +46,24 @@ func (x *exchange) responseHeader(r *message.Response) {
 
 // inform forwards an interim response. They have no flow control, so all but the first are dropped while the client does not read.
 func (x *exchange) inform(r *message.Response) {
-	if x.version != versionHTTP10 && (!x.informed || !x.down.backlog().waiting) {
-		x.informed = true
-		x.down.sendHeader(r)
+	if !x.understands(r.Status) || (x.informed && x.down.backlog().waiting) {
+		return
 	}
+	x.setCookieFlags(r)
+	if !x.changes.none() {
+		r.RemoveFunc(x.changes.removesFromResponse)
+	}
+	x.informed = true
+	x.down.sendHeader(r)
+}
+
+// understands reports whether the client can get an interim response. Browsers only use early hints over HTTP/2, and some HTTP/1.1 clients
+// take them for the final response (RFC 8297, section 3).
+func (x *exchange) understands(status int) bool {
+	if status == http.StatusEarlyHints {
+		return x.version == versionHTTP2
+	}
+	return x.version != versionHTTP10
 }
 
 // responseBody implements [requester].

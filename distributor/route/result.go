@@ -9,25 +9,21 @@ import (
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
-// Key returns the hash of the request attribute that the pool balances by. Call Match first.
-func (r *Request) Key(h *distconf.Hash) uint64 {
+// Key returns the hash of the request attribute that the pool balances by. ok is false if the request lacks that cookie or header, or
+// if its value is empty. The key of a connection is its client. Call Match first.
+func (r *Request) Key(h *distconf.Hash) (key uint64, ok bool) {
 	var value []byte
-	ok := false
-	if len(r.Method) > 0 {
-		switch h.By {
-		case distconf.ByPath:
-			value, ok = r.path, true
-		case distconf.ByCookie:
-			value, ok = r.Cookie(h.Name, 0)
-		case distconf.ByHeader:
-			value, ok = r.Fields.Field(h.Name, 0)
-		case distconf.ByClient:
-		}
+	switch {
+	case h.By == distconf.ByClient, len(r.Method) == 0:
+		return hashAddr(r.Client, 0), true
+	case h.By == distconf.ByPath:
+		return xxhash.Sum64(r.path), true
+	case h.By == distconf.ByCookie:
+		value, _ = r.Cookie(h.Name, 0)
+	default:
+		value, _ = r.Fields.Field(h.Name, 0)
 	}
-	if !ok {
-		return hashAddr(r.Client, 0)
-	}
-	return xxhash.Sum64(value)
+	return xxhash.Sum64(value), len(value) > 0
 }
 
 // AppendLocation appends the value of the Location field to dst. Call Match first. It fails if the location needs the host and the request

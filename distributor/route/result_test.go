@@ -100,17 +100,25 @@ func TestKey(t *testing.T) {
 	key := func(by distconf.HashBy, name, request string, fields ...string) uint64 {
 		r := get(request, fields...)
 		tab.Match(r)
-		return r.Key(&distconf.Hash{By: by, Name: name})
+		if key, ok := r.Key(&distconf.Hash{By: by, Name: name}); ok {
+			return key
+		}
+		return 0
 	}
 	client := key(distconf.ByClient, "", "GET /")
 	if key(distconf.ByPath, "", "GET /a?b") != key(distconf.ByPath, "", "HEAD /a") || key(distconf.ByPath, "", "GET /a") == key(distconf.ByPath, "", "GET /b") {
 		t.Error("path: the key must depend only on the path")
 	}
-	if key(distconf.ByCookie, "s", "GET /a", "Cookie: x=1; s=2") != key(distconf.ByCookie, "s", "GET /b", "Cookie: s=2; y=1") || key(distconf.ByCookie, "s", "GET /") != client {
-		t.Error("cookie: the key must depend only on the cookie, or on the client if there is no cookie")
+	if key(distconf.ByCookie, "s", "GET /a", "Cookie: x=1; s=2") != key(distconf.ByCookie, "s", "GET /b", "Cookie: s=2; y=1") {
+		t.Error("cookie: the key must depend only on the cookie")
 	}
-	if key(distconf.ByHeader, "X-User", "GET /a", "x-user: 1") == client || key(distconf.ByHeader, "X-User", "GET /a") != client {
-		t.Error("header: the key must depend on the header, or on the client if there is no header")
+	if key(distconf.ByHeader, "X-User", "GET /a", "x-user: 1") == client {
+		t.Error("header: the key must depend on the header")
+	}
+	for _, field := range []string{"X-Other: 1", "S: ", "Cookie: s=; t=1"} {
+		if key(distconf.ByCookie, "s", "GET /", field) != 0 || key(distconf.ByHeader, "s", "GET /", field) != 0 {
+			t.Errorf("a request with %q has a key", field)
+		}
 	}
 }
 

@@ -210,9 +210,9 @@ type Server struct {
 type Balance string
 
 const (
-	LeastConn  Balance = "leastconn"  // the less loaded of two random servers, by weight
+	LeastConn  Balance = "leastconn"  // an idle server, or else the less loaded of two random ones, by weight
 	RoundRobin Balance = "roundrobin" // weighted round robin
-	Hashed     Balance = "hash"       // consistent hashing with bounded loads
+	Hashed     Balance = "hash"       // consistent hashing
 )
 
 // HashBy is the request attribute to hash.
@@ -221,17 +221,20 @@ type HashBy string
 const (
 	ByClient HashBy = "client" // client address
 	ByPath   HashBy = "path"
-	ByCookie HashBy = "cookie" // or the client address if the request has no such cookie
-	ByHeader HashBy = "header" // or the client address if the request has no such header
+	ByCookie HashBy = "cookie" // requests without a value take turns
+	ByHeader HashBy = "header" // likewise
 )
 
 // Hash configures the hash method.
 type Hash struct {
 	By   HashBy
 	Name string // name of the cookie or header
-	// Factor limits the load of each server to this percentage of its share of the active requests; at least 100.
+	// Factor limits the load of each server to this percentage of its share of the active requests; at least 100. See [NoBalanceLimit].
 	Factor int
 }
+
+// NoBalanceLimit is the largest [Hash.Factor]. It turns the limit off, so that load never moves a key, in a pool of any size.
+const NoBalanceLimit = 10_000
 
 // ProxyVersion is a version of the PROXY protocol.
 type ProxyVersion uint8 // 0: none
@@ -312,6 +315,8 @@ type Route struct {
 	// Locations is empty and KeepLocation is false, Location is rewritten only if clients could not follow it.
 	Locations, CookiePaths []Replacement
 	KeepLocation           bool
+
+	CookieFlags []CookieFlags // the first match is used
 
 	Timeouts RouteTimeouts
 

@@ -1,12 +1,15 @@
 package distconf
 
-import "github.com/drover-lb/drover/internal/conf"
+import (
+	"slices"
 
-// failover reads the keys that control which servers of a pool may replace a failed one.
+	"github.com/drover-lb/drover/internal/conf"
+)
+
+// failover reads the keys that control which servers of a pool may replace a failed one. The checks must have been read.
 func failover(r *conf.Reader, w *rawPool, p *Pool) {
-	p.FailClosed = r.Bool(w.FailClosed, "fail_closed", false)
+	p.FailClosed = r.Bool(w.FailClosed, "fail_closed", slices.ContainsFunc(p.Checks, func(c Check) bool { return c.SelectsRole }))
 	p.CloseWhenDown = r.Bool(w.CloseWhenDown, "close_when_down", false)
-	p.OneBackup = conf.OneOf(r, w.Backups, "backups", "all", "all", "one") == "one"
 	p.MinServers = int(r.Int(w.MinServers, "min_servers", 0, 65535, 0))
 	if p.FailClosed {
 		requireChecks(r, w, w.FailClosed, "fail_closed")

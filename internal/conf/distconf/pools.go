@@ -73,11 +73,12 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 		p.Hash = hash(r, w, &p.Balance)
 		p.StickyCookie = rd.sticky(r.In("sticky"), w, p.Name)
 		p.Sticky = stickyAttributes(r.In("sticky"), &w.Sticky.V, p.StickyCookie)
-		failover(r, w, &p)
+		p.OneBackup = conf.OneOf(r, w.Backups, "backups", "all", "all", "one") == "one"
 		p.DirectReturn = rd.directReturn(r, w)
 		rd.servers(r, &raw, &p)
 		rd.serverTLS(r, &raw, &p, protocol == "https" || protocol == "h2")
 		p.Checks = readChecks(r, w, &p)
+		failover(r, w, &p)
 		checkSockets(r, w, &p)
 		rd.localSessions(w, &p)
 		for j := range p.Checks {
@@ -161,11 +162,12 @@ func hash(r *conf.Reader, w *rawPool, balance *Balance) Hash {
 	}
 	*balance = Hashed
 	r, raw := r.In("hash"), &w.Hash.V
-	h := Hash{
-		By:     conf.OneOf(r, raw.By, "by", ByClient, ByClient, ByPath, ByCookie, ByHeader),
-		Name:   strings.Clone(raw.Name.Text),
-		Factor: int(r.Int(raw.BalanceFactor, "balance_factor", 101, 10_000, DefaultBalanceFactor)),
+	h := Hash{By: conf.OneOf(r, raw.By, "by", ByClient, ByClient, ByPath, ByCookie, ByHeader), Name: strings.Clone(raw.Name.Text)}
+	factor := int64(NoBalanceLimit)
+	if h.By == ByPath { // moving a path costs a cache miss, but moving another key loses a session
+		factor = DefaultBalanceFactor
 	}
+	h.Factor = int(r.Int(raw.BalanceFactor, "balance_factor", 101, NoBalanceLimit, factor))
 	named := h.By == ByCookie || h.By == ByHeader
 	switch {
 	case !named && raw.Name.Set:

@@ -34,7 +34,7 @@ const (
 	DefaultQueueTimeout   = 5 * time.Second
 	DefaultMaxFails       = 3
 	DefaultFailTimeout    = 10 * time.Second
-	DefaultBalanceFactor  = 150 // percent
+	DefaultBalanceFactor  = 150 // percent; only for a hash of the path
 	DefaultMaxTTL         = 10 * time.Second
 
 	minTimeout, maxTimeout = 10 * time.Millisecond, 24 * time.Hour

@@ -51,9 +51,8 @@ func (s *Sticky) AppendAttributes(b []byte, https bool) []byte {
 const maxCookieAge = 400 * 24 * time.Hour
 
 func stickyAttributes(r *conf.Reader, w *rawSticky, cookie string) Sticky {
-	sites := map[string]string{"lax": "Lax", "strict": "Strict", "none": "None", "unset": "unset"}
 	s := Sticky{
-		SameSite: sites[conf.OneOf(r, w.SameSite, "same_site", "", "lax", "strict", "none", "unset")],
+		SameSite: sameSite(r, w.SameSite),
 		Scripts:  !r.Bool(w.HTTPOnly, "http_only", true),
 		Path:     strings.Clone(w.Path.Text),
 		Domain:   strings.ToLower(strings.TrimPrefix(w.Domain.Text, ".")),
@@ -80,6 +79,12 @@ func stickyAttributes(r *conf.Reader, w *rawSticky, cookie string) Sticky {
 		r.Errorf(w.Cookie.Pos, "cookie", "browsers reject a __Host- cookie with domain, path or secure: false")
 	}
 	return s
+}
+
+// sameSite reads the key same_site. It returns the value of the attribute, "unset", or "" if the key is not set.
+func sameSite(r *conf.Reader, v conf.Value) string {
+	values := map[string]string{"lax": "Lax", "strict": "Strict", "none": "None", "unset": "unset"}
+	return values[conf.OneOf(r, v, "same_site", "", "lax", "strict", "none", "unset")]
 }
 
 // cookiePath reports an error unless v is valid as the Path attribute of a cookie.
