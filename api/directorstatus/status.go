@@ -48,6 +48,8 @@ type FileStatus struct {
 	Warnings   []string   `json:"warnings,omitempty"`
 	Rejected   string     `json:"rejected,omitempty"`
 	RejectedAt *time.Time `json:"rejected_at,omitempty"`
+	// Unenforceable has the restrictions in force that would not apply, with their lines. What they were meant for is closed.
+	Unenforceable []string `json:"unenforceable,omitempty"`
 }
 
 // OptionStatus contains the current settings.

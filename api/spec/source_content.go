@@ -41,10 +41,7 @@ func readSource(name string, r *conf.Reader, raw *rawFile, within *Source) (*Fil
 		w := &raw.Services.V[i]
 		rd.confineService(r.In("%s", label("services", i, w.V.Name)), w, &rd.file.Spec.Services[i])
 	}
-	if err := r.Err(); err != nil {
-		return nil, err
-	}
-	return rd.file, nil
+	return rd.result()
 }
 
 const notInSource = "is not available in a source: remove it, or define the service in the specification"

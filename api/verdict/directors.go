@@ -236,6 +236,9 @@ func checkLocal(r *report, node string, l *directorstatus.Status, table *problem
 			r.add(x.kind, problem.Details{Node: node, Text: x.text, Cause: x.cause})
 		}
 	}
+	for _, text := range l.File.Unenforceable {
+		r.add(problem.Unenforceable, problem.Details{Node: node, Text: problem.Unenforceable.Phrase, Cause: text})
+	}
 	for _, e := range l.Errors {
 		r.add(problem.Host, problem.Details{Node: node, Service: e.Name, Text: fmt.Sprintf("the kernel rejects %q", e.Change), Cause: e.Error})
 	}

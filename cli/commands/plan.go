@@ -63,6 +63,9 @@ func runPlan(c *cli.Context) error {
 	}
 
 	file, err := loadPlanned(c.Path("file"))
+	if err == nil {
+		err = file.Warnings.Refusal()
+	}
 	var wrong conf.Errors
 	switch {
 	case errors.As(err, &wrong):

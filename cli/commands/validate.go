@@ -81,7 +81,7 @@ func validateFile(c *cli.Context, path string, lists *voterLists) error {
 	if err != nil && !c.IsSet("as") && declaredKind(path, content) == "" {
 		return fmt.Errorf("%w\n%s: was read as %s, because of its keys; --as selects another kind", err, path, kind)
 	}
-	if err != nil {
+	if err := cmp.Or(err, f.warnings.Refusal()); err != nil {
 		return err
 	}
 	for _, w := range f.warnings {

@@ -37,6 +37,9 @@ func ParseImport(name string, content []byte) (*Import, error) {
 		return nil, fmt.Errorf("%s is empty: check whether drover import has failed", name)
 	}
 	f, err := spec.ParseSpec(name, content)
+	if err == nil {
+		err = f.Warnings.Refusal()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -54,6 +54,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		},
 		Check:       checker.Check,
 		Obstacles:   checker.Obstacles,
+		CheckStored: checker.CheckStored,
 		Unsupported: checker.Unsupported,
 		Serve:       serve,
 	}

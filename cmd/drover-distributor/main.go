@@ -43,6 +43,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		},
 		Check:       configcheck.Check,
 		Obstacles:   configcheck.Obstacles,
+		CheckStored: server.CheckStored,
 		Unsupported: configcheck.Unsupported,
 		Serve:       func(ctx context.Context, c *cli.Context, p *daemon.Process) error { return serve(ctx, c, p, args) },
 	}

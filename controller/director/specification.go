@@ -98,3 +98,6 @@ func (s *Specification) Submit(ctx context.Context, source string, c admin.Chang
 func LoadFormerMember(path, dataDir string) (*spec.File, error) {
 	return store.LoadFormerMember(path, dataDir)
 }
+
+// LoadStored reads the newest version of the replicated specification in dataDir.
+func LoadStored(dataDir string) (*spec.File, error) { return store.LoadStored(dataDir) }

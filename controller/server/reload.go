@@ -31,14 +31,11 @@ type reloader struct {
 
 // followFile reports when the director is ready, and reloads its file after each change, until ctx ends.
 func (d *wiring) followFile(ctx context.Context) {
-	d.Follow(ctx, d.director.Ready(), func(why string) { d.reloader.reload(ctx, why) }, d.signature)
+	d.Follow(ctx, d.director.Ready(), func(why string, refusal error) { d.reloader.reload(ctx, why, refusal) }, d.signature)
 }
 
-func (r *reloader) reload(ctx context.Context, why string) {
-	f, err := configcheck.LoadWith(r.loader, r.path, r.dataDir)
-	if err == nil && r.noIPVS != nil {
-		err = disableIPVS(f, r.noIPVS)
-	}
+func (r *reloader) reload(ctx context.Context, why string, refusal error) {
+	f, err := r.load(refusal)
 	if err != nil {
 		r.reject(why, err)
 		if err := r.director.Controller.Reject(ctx, err); err != nil && ctx.Err() == nil {
@@ -71,6 +68,21 @@ func (r *reloader) reload(ctx context.Context, why string) {
 	r.notifications.SetSinks(f.Notify)
 	r.hooks.Set(f.RoleHooks)
 	r.page.Use(f.HTTP)
+}
+
+// load reads the changed file, unless there is a refusal.
+func (r *reloader) load(refusal error) (*spec.File, error) {
+	if refusal != nil {
+		return nil, refusal
+	}
+	f, err := configcheck.LoadWith(r.loader, r.path, r.dataDir)
+	if err == nil {
+		err = f.Warnings.Refusal()
+	}
+	if err == nil && r.noIPVS != nil {
+		err = disableIPVS(f, r.noIPVS)
+	}
+	return f, err
 }
 
 // reject adds an event for a file that is rejected.

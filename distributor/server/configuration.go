@@ -313,18 +313,17 @@ func (s *site) reload(why string) {
 	}
 	old, signature := s.own, process.SignatureOf(s.Config)
 	f, err := s.loadFile(signature)
-	defer s.publishState()
 	if err == nil {
 		s.own = f
 		err = s.apply()
 	}
-	s.invalid = ""
 	if err != nil {
-		s.own, s.invalid = old, err.Error()
-		s.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
-		s.events.Add(admin.Event{Kind: "reload", Level: "error", Text: "the changed file is rejected: " + s.invalid})
+		s.own = old
+		s.rejectFile(why, err)
 		return
 	}
+	s.invalid = ""
+	defer s.publishState()
 	s.loaded.Store(&signature)
 	s.events.Add(admin.Event{Kind: "reload", Level: "info", Text: "the file was reloaded (" + why + ")"})
 	if !reflect.DeepEqual(old.Cluster, f.Cluster) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/textfile"
 )
@@ -25,22 +26,31 @@ type lastWorking struct {
 	restored bool
 }
 
-// loadLastWorking reads the stored specification, if there is one. As for the drains, several distributors may share the directory.
+// loadLastWorking reads the stored specification, if there is one.
 func (s *site) loadLastWorking() {
 	w := &s.working
-	config, _ := filepath.Abs(s.Config) // fails only without a working directory
-	w.path = filepath.Join(filepath.Dir(s.own.Distributor.ACMEStorage), fmt.Sprintf("specification-%08x.json", uint32(hashOf(config))))
+	w.path = lastWorkingPath(s.Config, s.own)
 	w.changed = make(chan struct{}, 1)
-	b, err := textfile.ReadFile(w.path, apiconn.MaxBody)
-	var d gossip.Distribution
-	if err == nil {
-		err = json.Unmarshal(b, &d)
-	}
+	d, err := readLastWorking(w.path)
 	if err == nil {
 		w.stored = d
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		s.Log.Error("cannot read the last working specification", "path", w.path, "error", err)
 	}
+}
+
+// lastWorkingPath depends on the path of the configuration file, because several distributors may share the directory.
+func lastWorkingPath(config string, own *distconf.File) string {
+	config, _ = filepath.Abs(config) // fails only without a working directory
+	return filepath.Join(filepath.Dir(own.Distributor.ACMEStorage), fmt.Sprintf("specification-%08x.json", uint32(hashOf(config))))
+}
+
+func readLastWorking(path string) (d gossip.Distribution, err error) {
+	b, err := textfile.ReadFile(path, apiconn.MaxBody)
+	if err == nil {
+		err = json.Unmarshal(b, &d)
+	}
+	return d, err
 }
 
 // differsFrom reports whether there is a stored specification that could be served instead of d.

@@ -50,6 +50,7 @@ func (s *site) observe(now time.Time) {
 	x.routes = s.requests.CriticalRoutes()
 	x.rejected, x.notices = s.proxy.FileWarnings(now)
 	x.certificates, x.faults = s.certificateProblems(now), slices.Concat(s.checks.Problems(now), s.lookupProblems(now), problem.Logged(s.Log))
+	x.faults = append(x.faults, s.restrictionProblems()...)
 	for i := range x.faults {
 		if p := &x.faults[i]; slices.Contains(s.reporter.view.Load().file.UnusedPools(), p.Pool) {
 			p.Severity = problem.Notice

@@ -5,6 +5,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/server/configcheck"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
 )
@@ -27,6 +28,9 @@ func checkNamedFiles(f *distconf.File) error {
 func (s *site) loadFile(signature process.Signature) (*distconf.File, error) {
 	s.incomplete = nil
 	f, err := distconf.Load(s.Config)
+	if err == nil {
+		err = f.Warnings.Refusal()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +39,14 @@ func (s *site) loadFile(signature process.Signature) (*distconf.File, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// rejectFile reports that a change of the configuration file is not in effect.
+func (s *site) rejectFile(why string, err error) {
+	s.invalid = err.Error()
+	s.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
+	s.events.Add(admin.Event{Kind: "reload", Level: "error", Text: "the changed file is rejected: " + s.invalid})
+	s.publishState()
 }
 
 // retryIncompleteFile repeats a rejected reload once the files are valid. A later edit needs a reload of its own.

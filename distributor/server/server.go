@@ -245,7 +245,13 @@ func (s *site) startServices(since process.Signature) {
 	ready := make(chan struct{})
 	close(ready)
 	g.start(func(ctx context.Context) {
-		s.Follow(ctx, ready, func(why string) { _ = s.do(ctx, func() { s.reload(why) }) }, since)
+		s.Follow(ctx, ready, func(why string, refusal error) {
+			if refusal != nil {
+				_ = s.do(ctx, func() { s.rejectFile(why, refusal) })
+			} else {
+				_ = s.do(ctx, func() { s.reload(why) })
+			}
+		}, since)
 	})
 }
 

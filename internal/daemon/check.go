@@ -12,11 +12,20 @@ import (
 	"github.com/drover-lb/drover/internal/conf/keyring"
 )
 
+const storedFix = "the stored specification has restrictions that cannot be enforced, so a restart would close what they protect: " +
+	"run drover save > site.yaml, correct that file, and run drover apply -f site.yaml"
+
 // check validates a file. It prints the summary of [Command.Check] only if the daemon can start with the file on this host.
 func (d *Command) check(path string, strict bool, stdout, stderr io.Writer) error {
 	var summary bytes.Buffer
 	if err := d.Check(path, &summary, stderr); err != nil {
 		return err
+	}
+	if strict && d.CheckStored != nil {
+		if err := d.CheckStored(path); err != nil {
+			_, _ = fmt.Fprintf(stderr, "%v\n%s\n", err, storedFix)
+			return cli.Exit("", ExitUsage)
+		}
 	}
 	if strict && d.Unsupported != nil {
 		for _, text := range d.Unsupported(path) {

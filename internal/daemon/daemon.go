@@ -39,6 +39,8 @@ type Command struct {
 	// Obstacles returns why the daemon cannot start on this host with a file that Check accepts. If strict is true, it adds what only
 	// matters for an imminent start. It may be nil.
 	Obstacles func(path string, strict bool) []string
+	// CheckStored returns the unenforceable restrictions of the stored specification with which the daemon would start. It may be nil.
+	CheckStored func(path string) error
 	// Unsupported describes the features of such a file that the kernel lacks, although the daemon starts. It may be nil.
 	Unsupported func(path string) []string
 	// Serve runs the daemon until ctx ends. If it returns an [*process.ConfigError], it has not changed anything.

@@ -96,6 +96,9 @@ var (
 		Manual: "the direct replies of a distributor's pool do not reach clients"})
 	Rejected = define(Kind{Code: "configuration_rejected", Severity: Degraded, Phrase: "new configuration rejected", Undoes: true,
 		Manual: "a daemon rejects its new configuration"})
+	Unenforceable = define(Kind{Code: "restriction_unenforceable", Severity: Degraded, Phrase: "a restriction cannot be enforced",
+		Manual: "a daemon has started with a restriction that would not apply, such as an empty list of clients. It closes what the " +
+			"restriction was meant for until the line is corrected"})
 	Access = define(Kind{Code: "access", Severity: Degraded, Noun: "problem", Phrase: "in the files of the API",
 		Manual: "a director has an invalid line in its [users file](../automation.md#users-and-roles), or cannot load a file of " +
 			"`http: tls`"})

@@ -151,8 +151,13 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	ready := make(chan struct{})
 	helpers.Go(func() { closeWhenReady(helpersCtx, ready, a, m) })
 	helpers.Go(func() {
-		o.Follow(helpersCtx, ready, func(why string) {
-			err := reload(a, &current, changed, o, why)
+		o.Follow(helpersCtx, ready, func(why string, err error) {
+			if err == nil {
+				err = reload(a, &current, changed, o, why)
+			}
+			if err != nil {
+				o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
+			}
 			m.reportReload(cfg, current.Load(), err)
 		})
 	})
@@ -228,12 +233,7 @@ func closeWhenReady(ctx context.Context, ready chan<- struct{}, a *realserver.Ag
 }
 
 // reload applies the file after a change. If it is invalid, the old configuration stays in force.
-func reload(a *realserver.Agent, current *atomic.Pointer[agentconf.Config], changed func(), o Options, why string) (err error) {
-	defer func() {
-		if err != nil {
-			o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
-		}
-	}()
+func reload(a *realserver.Agent, current *atomic.Pointer[agentconf.Config], changed func(), o Options, why string) error {
 	cfg, err := configcheck.Load(o.Config)
 	if err != nil {
 		return err

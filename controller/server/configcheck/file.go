@@ -66,6 +66,9 @@ func Describe(path, dataDir string) (summary string, warnings conf.Errors, err e
 	if err != nil {
 		return "", nil, err
 	}
+	if err := f.Warnings.Refusal(); err != nil {
+		return "", nil, &process.ConfigError{Err: err}
+	}
 	n := 0
 	for i := range f.Spec.Services {
 		n += len(f.Spec.Services[i].RealServers)

@@ -2,6 +2,7 @@ package configcheck
 
 import (
 	"github.com/drover-lb/drover/api/doctor/kernelfeatures"
+	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/internal/daemon"
 )
 
@@ -12,6 +13,19 @@ func (c *Checker) Obstacles(path string, _ bool) []string {
 		return []string{err.Error()}
 	}
 	return daemon.ClusterObstacles(f.Cluster)
+}
+
+// CheckStored returns the unenforceable restrictions of the stored specification, if the file makes the director serve that.
+func (c *Checker) CheckStored(path string) error {
+	f, err := Load(path, c.DataDir)
+	if err != nil || !f.Replicated {
+		return err
+	}
+	stored, err := director.LoadStored(c.DataDir)
+	if err != nil {
+		return nil // the director fetches it from the others
+	}
+	return stored.Warnings.Refusal()
 }
 
 // Unsupported describes the features of a file that the kernel lacks.

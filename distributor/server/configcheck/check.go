@@ -72,6 +72,9 @@ func Check(path string, stdout, stderr io.Writer) error {
 	var files []string // missing on this host: a configuration may be checked on a host without the certificates
 	f, err := distconf.Load(path)
 	if err == nil {
+		err = f.Warnings.Refusal()
+	}
+	if err == nil {
 		files, err = proxy.CheckElsewhere(f)
 	}
 	if err == nil {

@@ -223,7 +223,7 @@ func (s *Sequencer) validate(ctx context.Context, q *request, d *draft) (*admin.
 	if err := d.checkBase(s.store.Log(), q.Change.KeepDrains && q.Rollback == ""); err != nil {
 		return nil, err
 	}
-	if err := s.rejectNewKeys(q, d); err != nil {
+	if err := cmp.Or(s.rejectNewKeys(q, d), s.rejectUnenforceable(q, d)); err != nil {
 		return nil, err
 	}
 	if err := d.full.Director.PermitChange(s.store.Newest().Spec, &d.shared.Spec); err != nil {

@@ -44,7 +44,7 @@ func (s *Sequencer) orderSource(ctx context.Context, epoch uint64, q *request) (
 	if err != nil {
 		return nil, admin.Refuse(http.StatusBadRequest, "%v", err)
 	}
-	if err := s.rejectNewKeys(q, &d); err != nil {
+	if err := cmp.Or(s.rejectNewKeys(q, &d), s.rejectUnenforceable(q, &d)); err != nil {
 		return nil, err
 	}
 	out, err := s.reviewSource(ctx, q, &written, d.shared)

@@ -21,11 +21,7 @@ func LoadFormerMember(path, dataDir string) (*spec.File, error) {
 	if _, err := os.Stat(filepath.Join(dataDir, leftFile)); err != nil {
 		return nil, err
 	}
-	head, err := replica.ReadHead(filepath.Join(dataDir, replicatedDir))
-	if err != nil {
-		return nil, err
-	}
-	shared, err := spec.ParseSpec("version "+head.Change.String(), head.Content)
+	shared, err := LoadStored(dataDir)
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +31,15 @@ func LoadFormerMember(path, dataDir string) (*spec.File, error) {
 	}
 	own.FromCluster = true
 	return own.With(shared)
+}
+
+// LoadStored reads the newest version of the replicated specification in dataDir.
+func LoadStored(dataDir string) (*spec.File, error) {
+	head, err := replica.ReadHead(filepath.Join(dataDir, replicatedDir))
+	if err != nil {
+		return nil, err
+	}
+	return spec.ParseSpec("version "+head.Change.String(), head.Content)
 }
 
 // PrepareLeaving permits [LoadFormerMember] if this director's file only has its own settings, and all other directors have been stopped.
