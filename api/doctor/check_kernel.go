@@ -54,7 +54,7 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 	if f.Director != nil {
 		file := *f.Director
 		file.Director.Sysctls = true
-		list := sysctls.OfDirector(&file)
+		list := append(f.natSettings(), sysctls.OfDirector(&file)...)
 		if c := file.Cluster; c != nil {
 			list = append(list, sysctls.OfCluster(&file, c.Sync.Enabled)...)
 		}
@@ -63,8 +63,6 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 			case strings.HasSuffix(s.Key, ".accept_local"): // only matters if IPVS forwards the health checks, which then report the problem themselves
 			case strings.HasSuffix(s.Key, ".sloppy_tcp") && file.Unknown: // depends on the schedulers in the specification, which could not be read
 			case strings.HasSuffix(s.Key, ".expire_quiescent_template") && file.Director.KeepPersistent: // follows the drains
-			case s.Key == "net.ipv6.conf.all.forwarding":
-				out = append(append(out, f.advertisementSettings()...), s.Row)
 			default:
 				out = append(out, s.Row)
 			}
@@ -90,18 +88,6 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 // unnumbered reports whether the IPv4 default route uses an Ethernet interface without an IPv4 address.
 func unnumbered(l Link) bool {
 	return l.Default && l.Ethernet && !slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr().Is4() })
-}
-
-// advertisementSettings returns the settings without which enabling IPv6 forwarding would remove the routes from router advertisements.
-func (f *Facts) advertisementSettings() (out []sysctl.Row) {
-	for _, l := range f.Links {
-		accept := sysctl.Interface("ipv6", "conf", l.Name, "accept_ra")
-		if l.Name != spec.Loopback && f.Settings[accept] == "1" && f.Settings[sysctl.Interface("ipv6", "conf", l.Name, "forwarding")] == "0" {
-			out = append(out, sysctl.Row{Key: accept, Value: "2",
-				Reason: "with forwarding, this host would lose the routes from router advertisements"})
-		}
-	}
-	return out
 }
 
 // neighbourSettings returns the settings that make room for all real servers in the kernel's neighbour table.
@@ -146,12 +132,12 @@ var perLink = []string{"arp_ignore", "rp_filter"}
 
 // settingKeys returns the keys of all settings that the checks read.
 func (f *Facts) settingKeys() []string {
-	out := append(watchedSettingKeys(f.Links), portRange)
+	out := append(watchedSettingKeys(f.Links), portRange, sysctls.Forwarding4, sysctls.Forwarding6, sysctls.ForceForwarding6)
 	for _, r := range f.neededSettings() {
 		out = append(out, r.Key)
 	}
 	for _, l := range f.Links {
-		for _, name := range []string{"disable_ipv6", "accept_ra", "forwarding"} {
+		for _, name := range []string{"disable_ipv6", "accept_ra", "forwarding", "force_forwarding"} {
 			out = append(out, sysctl.Interface("ipv6", "conf", l.Name, name))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -127,11 +128,28 @@ func TestAdvertisementsAreKeptBeforeForwarding(t *testing.T) {
 	f := withService(`{address: "fd00::100", port: 80, forwarding: masquerade, real_servers: ["fd00::11"]}`)
 	f.Settings["net.ipv6.conf.all.forwarding"], f.Settings["net.ipv6.conf.eth0.forwarding"] = "0", "0"
 	f.Settings["net.ipv6.conf.eth0.accept_ra"] = "1"
+	delete(f.Settings, "net.ipv6.conf.all.force_forwarding")
 	var got []string
 	for _, x := range Examine(f) {
 		got = append(got, x.Command)
 	}
 	if want := []string{"sysctl -w net.ipv6.conf.eth0.accept_ra=2", "sysctl -w net.ipv6.conf.all.forwarding=1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestNATOnlyNeedsTheInterfaceOfItsServers(t *testing.T) {
+	for server, key := range map[string]string{"10.1.0.11": "net.ipv4.conf.eth1.forwarding", "fd01::11": "net.ipv6.conf.eth1.force_forwarding"} {
+		a, vip := netip.MustParseAddr(server), "10.0.0.100"
+		if a.Is6() {
+			vip = "fd00::100"
+		}
+		f := withService(`{address: "` + vip + `", port: 80, forwarding: masquerade, real_servers: ["` + server + `"]}`)
+		f.NATPaths = map[netip.Addr]hostaddr.Path{a: {Exists: true, Bits: 24, Interfaces: []string{"eth1"}}}
+		f.Settings[key], f.Settings["net.ipv4.ip_forward"], f.Settings["net.ipv6.conf.all.forwarding"] = "0", "0", "0"
+		found := wrongSettings(f)
+		if len(found) != 1 || found[0].repair.command() != "sysctl -w "+key+"=1" {
+			t.Errorf("%s: got %+v", server, found)
+		}
 	}
 }

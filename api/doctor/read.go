@@ -50,7 +50,8 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 		return nil, err
 	}
 	f.run(ctx, reader{"the specification of the cluster", readSpec(f, o.Ask)}, reader{"the interfaces", readLinks})
-	f.run(ctx, reader{"the interfaces", readLRO(f.Links)}, reader{"the routes", readRouted(0)})
+	f.run(ctx, reader{"the interfaces", readLRO(f.Links)}, reader{"the routes", readRouted(0)},
+		reader{"routes to real servers with masquerading", readNATPaths(f)})
 	f.run(ctx,
 		reader{"settings of the kernel", readSettings(f.settingKeys())},
 		reader{"modules of the kernel", readModules(f.wanted())},

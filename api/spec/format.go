@@ -36,6 +36,9 @@ func (w *writer) director(d *Options) {
 		w.line(1, "vip_lifetime: %s", conf.FormatDuration(d.VIPLifetime))
 	}
 	w.line(1, "sysctls: %t", d.Sysctls)
+	if d.GatewaySet {
+		w.line(1, "gateway: %t", d.Gateway)
+	}
 	if d.Scripts || d.ScriptCommands != "" {
 		w.line(1, "scripts: %t", d.Scripts)
 	}

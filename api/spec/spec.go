@@ -140,6 +140,8 @@ type Options struct {
 	NoEchoes bool
 	// ScriptCommands are the only commands that checks may run; "" allows any. See [Options.Permit].
 	ScriptCommands Commands
+	// Gateway makes NAT enable forwarding for the whole host. GatewaySet means that the file states it, even as false.
+	Gateway, GatewaySet bool
 	// Shortcut lets a BPF program forward the packets of established flows without IPVS.
 	Shortcut bool
 }

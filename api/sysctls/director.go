@@ -23,7 +23,7 @@ type Setting struct {
 // The following settings are often recommended, but intentionally omitted:
 //
 //   - net.ipv4.ip_forward: a VIP is a local address of the director, so its packets are delivered locally, where IPVS takes them
-//     (NF_INET_LOCAL_IN) and forwards them itself. Only replies of servers behind masquerading pass through the forwarding code.
+//     (NF_INET_LOCAL_IN) and forwards them itself. For the replies of servers with masquerading, see [OfServerInterface].
 //   - net.ipv4.conf.*.send_redirects=0: redirects are sent by the forwarding code (ip_forward() in
 //     net/ipv4/ip_forward.c), which direct routing does not use.
 //   - net.ipv4.conf.*.arp_ignore, arp_announce: a director must answer for its VIPs. It resolves its real servers' addresses with the
@@ -40,25 +40,6 @@ func OfDirector(f *spec.File) []Setting {
 		out = append(out, Setting{Row: sysctl.Row{Key: key, Value: value, Reason: reason, Optional: optional}, Source: source})
 	}
 
-	var masq4, masq6 bool
-	for i := range f.Spec.Services {
-		for j := range f.Spec.Services[i].RealServers {
-			if f.Spec.Services[i].RealServers[j].Forward == ipvs.Masq {
-				masq4 = masq4 || f.Spec.Services[i].Family == ipvs.IPv4
-				masq6 = masq6 || f.Spec.Services[i].Family == ipvs.IPv6
-			}
-		}
-	}
-	// These come first, because they reset settings of the interfaces (inet_forward_change() in net/ipv4/devinet.c).
-	if masq4 {
-		add("net.ipv4.ip_forward", "1", "replies of real servers with masquerading pass through the director",
-			"Documentation/networking/ip-sysctl.rst", false)
-	}
-	if masq6 {
-		add(Forwarding6, "1", "replies of real servers with masquerading pass through the director",
-			"Documentation/networking/ip-sysctl.rst", false)
-	}
-
 	const vs = "Documentation/networking/ipvs-sysctl.rst"
 	add(ExpireNodest, "1", "if a real server is removed, its clients are notified when they send the next packet; "+
 		"otherwise they would get no response until the connection times out (15 minutes)", vs, false)
@@ -71,7 +52,7 @@ func OfDirector(f *spec.File) []Setting {
 			"it must reach the real server, or large responses hang", vs, true)
 	}
 
-	for _, name := range checkInterfaces(f) {
+	for _, name := range AcceptLocalInterfaces(f) {
 		add(sysctl.Interface("ipv4", "conf", name, "accept_local"), "1",
 			"the reply to a health check through a VIP has the VIP as its source, which is an address of this host",
 			"Documentation/networking/ip-sysctl.rst; __fib_validate_source() in net/ipv4/fib_frontend.c", true)
@@ -95,15 +76,14 @@ func OfDirector(f *spec.File) []Setting {
 const (
 	ExpireNodest    = "net.ipv4.vs.expire_nodest_conn"
 	ExpireTemplates = "net.ipv4.vs.expire_quiescent_template"
-	Forwarding6     = "net.ipv6.conf.all.forwarding"
 )
 
 const MovePersistent = "a persistent client moves to another real server when the weight of its own is set to 0; " +
 	"otherwise a drain would never end"
 
-// checkInterfaces returns the interfaces of IPv4 VIPs that are checked through the real servers or used by local programs, sorted.
+// AcceptLocalInterfaces returns the interfaces of IPv4 VIPs that are checked through real servers or used by local programs, sorted.
 // It adds "all" if such a service has tunnels: the replies of its servers are routed, and may arrive on any uplink.
-func checkInterfaces(f *spec.File) []string {
+func AcceptLocalInterfaces(f *spec.File) []string {
 	checked := make(map[netip.Addr]bool)
 	var names []string
 	for i := range f.Spec.Services {
@@ -126,6 +106,21 @@ func checkInterfaces(f *spec.File) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// ReplySources returns the addresses from which real servers reply to this host, although it may have them too.
+func ReplySources(f *spec.File) map[netip.Addr]bool {
+	out := make(map[netip.Addr]bool, len(f.Spec.VIPs))
+	for i := range f.Spec.VIPs {
+		out[f.Spec.VIPs[i].Prefix.Addr()] = true
+	}
+	repliesDirectly := func(r spec.RealServer) bool { return r.Forward != ipvs.Masq }
+	for i := range f.Spec.Services {
+		if s := &f.Spec.Services[i]; slices.ContainsFunc(s.RealServers, repliesDirectly) {
+			out[s.VIP()] = true
+		}
+	}
+	return out
 }
 
 // OfCluster returns the additional settings of a director in a cluster. synced is set if connections are synchronised. In addition,

@@ -47,6 +47,8 @@ type Director struct {
 	StorageError string `json:"storage_error,omitempty"`
 	// TableError is the reason why the IPVS table cannot be read or changed.
 	TableError string `json:"table_error,omitempty"`
+	// MissingForNAT6 has the sysctls, as KEY=VALUE, that the operator must set before this director can serve NAT for IPv6.
+	MissingForNAT6 []string `json:"missing_for_nat6,omitempty"`
 	// Routing describes the advertisement of anycast VIPs to routers; nil: this director has none.
 	Routing *Routing `json:"routing,omitempty"`
 	// Releases counts how often it has given up a group. It is nil if it neither serves nor sends requests of KindConnections.

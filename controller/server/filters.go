@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/antispoof"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/fence"
 	"github.com/drover-lb/drover/controller/portmark"
@@ -25,12 +26,13 @@ type filters struct {
 	fence   *fence.Fence // nil for none
 	fencing string       // describes how leases are enforced
 	ports   *portmark.Marker
+	sources *antispoof.Guard
 	nat     atomic.Pointer[dnat.NAT] // nil before the first check of a VIP
 }
 
 // openFilters returns the filters for a file. It only opens the fence, which a standalone director does not need.
 func openFilters(file *spec.File, log *slog.Logger) *filters {
-	f := &filters{ports: portmark.New(), fencing: "none: a standalone director needs no lease"}
+	f := &filters{ports: portmark.New(), sources: antispoof.New(), fencing: "none: a standalone director needs no lease"}
 	if file.Cluster != nil {
 		f.fence, f.fencing = openFence(file, log)
 	}
@@ -77,6 +79,7 @@ func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog
 			add(problem.ResetFilter, "may reset connections during a handover", f.fence.HushError())
 		}
 		f.ports.Repair()
+		add(problem.SourceFilter, "accepts outside packets with its own addresses as their source", f.sources.Err())
 		if nat := f.nat.Load(); nat != nil {
 			add(problem.CheckFilter, "may miss the replies to its health checks", nat.Repair())
 		}

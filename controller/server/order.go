@@ -7,6 +7,7 @@ func (d *wiring) stages() stages {
 	return stages{
 		// The fence is removed after the prober's filters, because it may have created the queueing discipline that they share.
 		{parts: []part{{release: d.filters.closeFence}}},
+		{parts: []part{{run: task(func(ctx context.Context) { d.filters.sources.Run(ctx, d.Log) })}}},
 		// The director needs these parts while it hands its VIPs over, and role hooks run a last time once it has.
 		{
 			parts: []part{

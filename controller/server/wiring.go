@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/api/sysctls"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director"
@@ -130,11 +131,12 @@ func (d *wiring) buildDirector() (err error) {
 
 // controllerOptions returns the controller options that do not depend on the cluster.
 func (d *wiring) controllerOptions() (controller.Options, error) {
-	keeper, err := sysctl.New(sysctl.Options{State: filepath.Join(d.StateDir, "sysctl.json"), Holder: "director"})
+	keeper, err := sysctl.New(sysctl.Options{State: filepath.Join(d.StateDir, "sysctl.json"), Holder: "director", Lasting: sysctls.IsLasting})
 	o := controller.Options{
 		Kernel:    d.kernel,
 		Announcer: d.announcer,
 		Sysctls:   keeper,
+		Guard:     d.filters.sources,
 		StateDir:  d.StateDir,
 		Log:       d.Log,
 		Registry:  d.registry,

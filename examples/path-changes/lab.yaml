@@ -175,5 +175,5 @@ scenario:
   - within: 90s
     until:
       - run: {host: web1, command: [sh, -c, "ip link | grep drover-t"], exit: 1}
-      - run: {host: d1, command: &nat [sh, -c, "drover list | grep Masq || grep 1 /proc/sys/net/ipv4/ip_forward"], exit: 1}
+      - run: {host: d1, command: &nat [sh, -c, "drover list | grep Masq"], exit: 1}
       - run: {host: d2, command: *nat, exit: 1}

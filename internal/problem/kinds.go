@@ -195,6 +195,12 @@ var (
 		Manual: "the drain of a listed server keeps out a pool member with its address and another name"})
 	MemberLost = define(Kind{Code: "member_lost", Severity: Notice,
 		Manual: "the agent and the checks of a pool member fail, so `drover server delete` can forget it"})
+	InheritedGateway = define(Kind{Code: "inherited_gateway", Severity: Notice,
+		Manual: "a director [forwards between all its networks](../networks.md#forwarding-on-the-director) because it served NAT before " +
+			"its upgrade, and its file does not set `gateway`"})
+	SourceFilter = define(Kind{Code: "source_filter", Severity: Notice,
+		Manual: "the [BPF filter](../where-it-runs.md#other-bpf-programs) that drops outside packets from a director's own addresses does " +
+			"not run"})
 	ProbeLimit = define(Kind{Code: "probe_limit", Severity: Notice,
 		Manual: "the checks of sources exceed their limit"})
 )

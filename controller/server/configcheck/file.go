@@ -123,7 +123,7 @@ func (c *Checker) Check(path string, stdout, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "%s (warning)\n", w)
 	}
 	if f, err := Load(path, c.DataDir); err == nil {
-		for _, text := range MissingOnHost(f) {
+		for _, text := range append(MissingOnHost(f), missingForNAT(f, c.DataDir)...) {
 			fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
 		}
 	}

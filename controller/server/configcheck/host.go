@@ -4,13 +4,16 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/nat"
 	"github.com/drover-lb/drover/internal/conf/spelling"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -34,6 +37,15 @@ func MissingOnHost(f *spec.File) []string {
 		}
 	}
 	return slices.Concat(out, missingAddresses(f), unusableFiles(f), unreachableServers(&f.Spec), missingPrograms(f))
+}
+
+// missingForNAT returns the kernel settings that the operator must make for the servers with masquerading.
+func missingForNAT(f *spec.File, dataDir string) []string {
+	host := nat.Open(nat.Options{DataDir: dataDir, Sysctls: os.DirFS(sysctl.DefaultRoot), ServedNAT: func() bool { return false }})
+	if missing := host.MissingForIPv6(&f.Director); len(missing) > 0 && nat.AddsIPv6(&spec.Spec{}, &f.Spec) {
+		return []string{nat.Refusal("this host", missing).Error()}
+	}
+	return nil
 }
 
 // missingAddresses returns the local addresses of BGP sessions that no interface of this host has.

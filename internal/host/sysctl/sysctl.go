@@ -92,6 +92,8 @@ type Options struct {
 	State  string // path of the state file; its directory is created if needed
 	Holder string // name of the program in a shared state file, such as "director"
 	Root   string // default DefaultRoot
+	// Lasting selects the keys, in the format of [Key], that are never restored, even if a predecessor has recorded them. It may be nil.
+	Lasting func(key string) bool
 }
 
 // Keeper applies, repairs and restores settings. It is not safe for concurrent use; several
@@ -109,6 +111,9 @@ func New(opts Options) (*Keeper, error) {
 	}
 	if opts.Root == "" {
 		opts.Root = DefaultRoot
+	}
+	if opts.Lasting == nil {
+		opts.Lasting = func(string) bool { return false }
 	}
 	return &Keeper{opts: opts}, nil
 }
@@ -185,7 +190,9 @@ func (k *Keeper) write() (changes []Change, err error) {
 			errs = append(errs, k.explain("read", r.Key, r.Value, r.Reason, err))
 			continue
 		}
-		st.hold(r.Key, value, r.Value, k.opts.Holder)
+		if !k.opts.Lasting(Key(r.Key)) {
+			st.hold(r.Key, value, r.Value, k.opts.Holder)
+		}
 		if !r.SatisfiedBy(value) {
 			todo = append(todo, Change{Key: r.Key, From: value, To: r.Value, Reason: r.Reason})
 		}
@@ -249,10 +256,15 @@ func (k *Keeper) release(st *state, unwanted func(key string) bool) ([]Change, e
 	var errs []error
 	touched := false
 	for _, e := range slices.Backward(slices.Clone(st.entries())) {
-		if !slices.Contains(e.Holders, k.opts.Holder) || !unwanted(e.Key) {
+		lasting := k.opts.Lasting(Key(e.Key))
+		if !slices.Contains(e.Holders, k.opts.Holder) || (!lasting && !unwanted(e.Key)) {
 			continue
 		}
 		touched = true
+		if lasting {
+			st.drop(e.Key, k.opts.Holder)
+			continue
+		}
 		value, err := k.read(e.Key)
 		c := Change{Key: Key(e.Key), From: value, To: e.Original}
 		switch {

@@ -28,6 +28,7 @@ var (
 	ChecksIngress = Filter{Name: "drover_checks", Handle: 0xd0c4}
 	ChecksEgress  = Filter{Name: "drover_checks", Handle: 0xd0c4, Egress: true}
 	Ports         = Filter{Name: "drover_ports", Handle: 0xd0a7}
+	OwnSources    = Filter{Name: "drover_sources", Handle: 0xd05a}
 	TunnelVIPs    = Filter{Name: "drover_vips", Handle: 0xd0ad}
 	TunnelMSS     = Filter{Name: "drover_mss", Handle: 0xd055, Egress: true}
 

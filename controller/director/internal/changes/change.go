@@ -236,6 +236,9 @@ func (s *Sequencer) validate(ctx context.Context, q *request, d *draft) (*admin.
 		if err := s.rejectUsedAddresses(ctx, d); err != nil {
 			return nil, err
 		}
+		if err := s.rejectUnforwardedNAT(ctx, s.store.Newest().Spec, &d.shared.Spec); err != nil {
+			return nil, err
+		}
 	}
 	out := &admin.Changed{Unfit: withoutRouters(d.shared.Spec.VIPs, s.o.Peers.Others()), Lacking: s.o.EmptyPools(&d.shared.Spec)}
 	for _, w := range d.shared.Warnings {

@@ -37,6 +37,8 @@ type Options struct {
 	EmptyPools    func(*spec.Spec) map[string]string // pools without members, with explanations
 	SyncConflicts func(*spec.File) []string          // [spec.File.SyncConflicts] with the members of pools
 
+	MissingForNAT6 func() []string // of this director; see [gossip.Director]
+
 	// DryRun returns the changes that a specification would make to the IPVS table.
 	DryRun func(context.Context, *spec.Spec) (json.RawMessage, error)
 	// InUse returns the claimed addresses that other hosts use. If it is nil, only the addresses of nodes and routers are checked.

@@ -68,6 +68,9 @@ func (s *Sequencer) reviewSource(ctx context.Context, q *request, written, next 
 		if err := s.rejectUsedSourceAddresses(ctx, written, store.NewVIPs(old, &next.Spec)); err != nil {
 			return nil, err
 		}
+		if err := s.rejectUnforwardedNAT(ctx, old, &next.Spec); err != nil {
+			return nil, err
+		}
 	}
 	out := &admin.Changed{Changes: limitChanges(spec.Compare(old, &next.Spec))}
 	out.Unchanged = q.Change.DryRun && len(out.Changes) == 0

@@ -64,6 +64,19 @@ func (s *Store) recordServed(f *spec.File, content []byte) {
 	}
 }
 
+// ReadServed reads what a standalone director has served last, and returns a function that parses it. The specification is empty if there
+// is none.
+func ReadServed(dataDir string) func() *spec.Spec {
+	path := filepath.Join(dataDir, editsDir, servedFile)
+	content, _ := os.ReadFile(path) // only a standalone director has it
+	return func() *spec.Spec {
+		if f, err := spec.ParseSpec(path, content); err == nil {
+			return &f.Spec
+		}
+		return &spec.Spec{}
+	}
+}
+
 // openSeed reads what this director served when it was standalone, if it has not joined a cluster since.
 func (s *Store) openSeed(dataDir string) {
 	d := &seed{dir: filepath.Join(dataDir, editsDir)}
