@@ -23,7 +23,7 @@ import (
 // network is a Prober with a letter for each server: u is up, l is up but takes 500 ms, r replies with a failure, and s is silent until the
 // timeout. Servers that are up reject the path /typo, and do not reply to /filtered. c refuses connections, and n is like c with a report
 // of its agent; both still reply to pings. With g, only the agent of a service without checks reports that. h accepts
-// connections and then hangs, and f is silent like s, except to the probe of its host.
+// connections and then hangs, and f is silent like s, except to the probe of its host. o has another role.
 type network struct {
 	mu     sync.Mutex
 	states string
@@ -57,6 +57,9 @@ func (n *network) Probe(ctx context.Context, t healthcheck.Target, _ uint32) (in
 	}
 	if (state == 'c' || state == 'n') && t.Check.Kind != checks.ICMP {
 		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: &healthcheck.RejectedError{Err: errors.New("connection refused")}}
+	}
+	if state == 'o' && t.Check.SelectsRole {
+		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: &healthcheck.DeclinedError{Err: errors.New("status 503")}}
 	}
 	if state == 'r' || t.Check.HTTP.URI == "/typo" {
 		return healthcheck.AsConfigured, &healthcheck.ReplyError{Err: errors.New("status 503")}
@@ -171,6 +174,8 @@ func (s *site) step(line string) {
 		s.engines[1].SetSpec(s.spec)
 	case action == "remove":
 		s.apply("checks: http, health: {on_fail: remove}")
+	case action == "role":
+		s.apply("checks: {type: http, selects_role: true}")
 	case action == "agentless":
 		s.agentless = true
 	case action == "if_lost":

@@ -42,3 +42,17 @@ func TestCauseOfACheckThatSelectsARole(t *testing.T) {
 		})
 	}
 }
+
+// The steps are those of [TestProvisionalFailures].
+func TestServersWithAnotherRoleGetNothing(t *testing.T) {
+	const role = "checks: {type: http, selects_role: true}"
+	for _, tc := range []struct{ name, options, steps string }{
+		{"no primary", role, "uoo 5s 1xx; ooo 5s xxx"},
+		{"a written threshold", role + ", health: {panic_threshold: 50}", "uoo 5s 1xx; ooo 5s xxx; sss 1m xxx"},
+		{"a written threshold and a lost network", role + ", health: {panic_threshold: 50}", "uoo 5s 1xx; sss 1m 1xx"},
+		{"a restart", role + ", health: {panic_threshold: 50}", "uoo 5s 1xx; restart 20ms 1xx; reboot 10s 1xx"},
+		{"a new check that passes nowhere", "checks: http", "ooo 5s 111; role 5s xxx"},
+	} {
+		t.Run(tc.name, func(t *testing.T) { playSteps(t, tc.options, threeAddresses, tc.steps) })
+	}
+}

@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -62,7 +63,12 @@ func (svc *service) spares(j int) bool {
 	if !svc.trial.spared[k] {
 		return false
 	}
-	return !slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && !svc.trial.checks[*t.Check] })
+	return !slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && !svc.excuses(t) })
+}
+
+// excuses reports whether the failure of t may be a typing error. The reply that a server has another role is never taken for one.
+func (svc *service) excuses(t *target) bool {
+	return svc.trial.checks[*t.Check] && t.cause != healthcheck.CauseOtherRole
 }
 
 // adoptTrial copies from the active director that server j is spared. A director that has started after the change does not know which
