@@ -33,36 +33,59 @@ func (p *Pool) allOnTrial(u *usable) bool {
 
 // reportedEjected reports whether the state of a server is "failed". It stays so between frequent trials, but not forever without requests.
 func (p *Pool) reportedEjected(s *server, now time.Duration) bool {
-	if p.config.AdaptiveEjection && s.trial.Load() {
-		now -= p.config.FailTimeout
+	if p.isAdaptive(s) && s.trial.Load() {
+		now -= p.longestPause()
 	}
 	return p.ejected(s, now)
 }
 
-// eject removes a server from service until its next trial. silent is true if it answers no requests. The server's mu is held.
-func (p *Pool) eject(i int, f Fault, silent bool, now time.Duration) {
+// isAdaptive reports whether the last ejection of a server is short, and ends with any success. Otherwise it lasts for fail_timeout.
+func (p *Pool) isAdaptive(s *server) bool { return p.config.AdaptiveEjection || s.doubted.Load() }
+
+// longestPause returns the longest interval between two trials of an adaptive ejection.
+func (p *Pool) longestPause() time.Duration {
+	return min(p.config.FailTimeout, distconf.DefaultFailTimeout)
+}
+
+// ejection is the evidence for an ejection.
+type ejection struct {
+	fault   Fault // of the last failure
+	silent  bool  // the server answers no requests
+	doubted bool  // clients may have caused the failures that were decisive
+}
+
+// eject removes a server from service until its next trial. The server's mu is held.
+func (p *Pool) eject(i int, e ejection, now time.Duration) {
 	s, c := p.servers[i], p.config
-	if s.silent.Swap(silent) != silent {
+	if s.silent.Swap(e.silent) != e.silent {
 		p.changes.Add(1)
 	}
-	s.refusing.Store(f == Refused)
+	s.refusing.Store(e.fault == Refused)
 	s.partial.Store(slices.Contains(s.streak.shared[:], true))
-	n := min(s.ejections.Load(), 16)
-	d := min(c.FailTimeout<<n, max(maxEjection, c.FailTimeout))
-	switch {
-	case c.AdaptiveEjection && f == Refused:
-		d, n = refusedInterval, 0
-	case c.AdaptiveEjection:
-		d = min(firstEjection<<(2*n), c.FailTimeout)
-	}
-	if p.ejected(s, now) {
+	adaptive := c.AdaptiveEjection || e.doubted
+	if extends := !adaptive && s.doubted.Load(); p.ejected(s, now) && !extends {
 		return
+	}
+	var d time.Duration
+	n := min(s.ejections.Load(), 16)
+	switch {
+	case !adaptive:
+		n = min(s.convicted.Load(), 16)
+		d = min(c.FailTimeout<<n, max(maxEjection, c.FailTimeout))
+	case e.fault == Refused:
+		d, n = min(refusedInterval, c.FailTimeout), 0
+	default:
+		d = min(firstEjection<<(2*n), p.longestPause())
 	}
 	s.until.Store(int64(now + d))
 	s.ejections.Store(n + 1)
+	s.doubted.Store(e.doubted)
+	if !e.doubted {
+		s.convicted.Add(1)
+	}
 	repeated := s.trial.Swap(true)
 	p.changes.Add(1)
-	if repeated && c.AdaptiveEjection {
+	if repeated && adaptive {
 		return
 	}
 	s.changed.Store(time.Now().UnixNano())
@@ -77,6 +100,7 @@ func (s *server) forgetFailures() bool {
 	s.failing.Store(false)
 	s.refusals.Store(0)
 	s.ejections.Store(0)
+	s.convicted.Store(0)
 	s.tried.Store(0)
 	return s.trial.Swap(false)
 }
@@ -89,7 +113,7 @@ func (p *Pool) restore(i int, now time.Duration) {
 	if !s.forgetFailures() {
 		return
 	}
-	if p.config.AdaptiveEjection {
+	if p.isAdaptive(s) {
 		s.until.Store(0)
 		// Servers that fail together tend to return together, and the first one must not get the load of all.
 		if p.belowFloor(i, now) {
@@ -117,10 +141,10 @@ func (p *Pool) Overloaded(now time.Duration) {
 	}
 }
 
-// advanceTrials puts all ejected servers on trial.
+// advanceTrials puts all servers with an adaptive ejection on trial.
 func (p *Pool) advanceTrials(now time.Duration) {
 	for _, s := range p.servers {
-		if until := s.until.Load(); until > int64(now) && s.until.CompareAndSwap(until, int64(now)) {
+		if until := s.until.Load(); p.isAdaptive(s) && until > int64(now) && s.until.CompareAndSwap(until, int64(now)) {
 			s.ejections.Store(0)
 			p.changes.Add(1)
 		}
@@ -173,7 +197,7 @@ func (s *server) mayServe(o Origin) bool {
 // outlasts the timeouts of the pool no longer delays the next one.
 func (p *Pool) try(i int, now time.Duration) bool {
 	s := p.servers[i]
-	if p.config.MaxFails == 0 {
+	if p.config.MaxFails == 0 || s.doubtHasLapsed(now) {
 		p.restore(i, now)
 		return true
 	}
@@ -182,4 +206,13 @@ func (p *Pool) try(i int, now time.Duration) bool {
 	}
 	tried, limit := s.tried.Load(), max(p.config.Timeout, p.config.ConnectTimeout)+time.Second/2 // timers fire late
 	return (tried == 0 || now-time.Duration(tried) > limit) && s.tried.CompareAndSwap(tried, int64(max(now, 1)))
+}
+
+// doubtHasLapsed reports whether a server is only on trial for doubtful failures, and has had no request for a while since. Its trial would
+// otherwise keep it from the next burst, for as long as one response takes.
+func (s *server) doubtHasLapsed(now time.Duration) bool {
+	if !s.doubted.Load() || s.convicted.Load() > 0 || s.tried.Load() != 0 {
+		return false
+	}
+	return now-time.Duration(s.until.Load()) > distconf.DefaultFailTimeout
 }

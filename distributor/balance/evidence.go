@@ -88,6 +88,7 @@ type streak struct {
 	origin  Origin              // likewise
 	shared  [len(Origin{})]bool // all requests have this part of origin
 	certain bool                // not all failures are doubtful
+	proven  int                 // number of failures that are not doubtful
 }
 
 func (k *streak) add(a Attempt, certain bool) {
@@ -98,7 +99,10 @@ func (k *streak) add(a Attempt, certain bool) {
 		k.shared[i] = k.fails == 0 || k.shared[i] && a.Origin[i] == k.origin[i]
 	}
 	k.fails++
-	k.certain = k.certain || certain
+	if certain {
+		k.certain = true
+		k.proven++
+	}
 }
 
 // covers reports whether a request has all that the failures have in common.
@@ -156,9 +160,9 @@ func (p *Pool) Fail(server int, f Fault, a Attempt, now time.Duration) {
 	s.failing.Store(true)
 	if f == Refused || f == Unreachable {
 		s.refused.Store(int64(now))
-		if p.reachesLimit(s, int(s.refusals.Add(1))) {
-			s.streak = streak{certain: true}
-			p.eject(server, f, true, now)
+		if refusals := int(s.refusals.Add(1)); p.reachesLimit(s, refusals) {
+			s.streak = streak{certain: true, proven: s.streak.proven}
+			p.eject(server, ejection{fault: f, silent: true, doubted: !p.convicts(s, refusals)}, now)
 		}
 		return
 	}
@@ -169,7 +173,7 @@ func (p *Pool) Fail(server int, f Fault, a Attempt, now time.Duration) {
 	}
 	silent := !s.responses.after(now - silence/time.Duration(k.fails))
 	if silent || p.canSpare(server, now) {
-		p.eject(server, f, silent, now)
+		p.eject(server, ejection{fault: f, silent: silent, doubted: f == Doubtful || !p.convicts(s, k.proven)}, now)
 	}
 }
 
@@ -197,6 +201,11 @@ func (p *Pool) countFailure(server int) {
 // reachesLimit reports whether a number of consecutive failures is enough for an ejection.
 func (p *Pool) reachesLimit(s *server, fails int) bool {
 	return p.config.MaxFails > 0 && (fails >= p.config.MaxFails || s.trial.Load())
+}
+
+// convicts reports whether a number of certain failures is enough for an ejection without the help of doubtful ones.
+func (p *Pool) convicts(s *server, certain int) bool {
+	return certain >= p.config.MaxFails || s.convicted.Load() > 0
 }
 
 // answeredAfter reports whether any server has responded after t. If none has, clients that give up reveal nothing about one server.

@@ -7,7 +7,10 @@ import (
 // This file has what a pool shares with the same pool of another process, during an upgrade.
 
 // SetElsewhere sets the number of active requests that other processes have on a server.
-func (p *Pool) SetElsewhere(server, active int) { p.servers[server].elsewhere.Store(int64(active)) }
+func (p *Pool) SetElsewhere(server, active int) {
+	p.servers[server].elsewhere.Store(int64(active))
+	p.servers[server].reportIfIdle()
+}
 
 // Adopt counts a connection that an earlier process has opened to a server, whatever its state and limit. It needs one [Pool.Done].
 func (p *Pool) Adopt(server int) {
@@ -27,6 +30,8 @@ type Health struct {
 
 	// KeepsSessions is true if the failures that led to the ejection do not concern all requests.
 	KeepsSessions bool `json:"keeps_sessions,omitempty"`
+	// Doubted is true if too few of those failures were certain for a configured fail_timeout.
+	Doubted bool `json:"doubted,omitempty"`
 
 	SessionsUntil time.Time `json:"sessions_until,omitzero"` // see [Pool.SessionsUntil]
 }
@@ -36,6 +41,7 @@ func (p *Pool) Health(server int, now time.Duration) Health {
 	s := p.servers[server]
 	h := Health{Down: s.down.Load(), Ejections: int(s.ejections.Load()), Left: max(time.Duration(s.until.Load())-now, 0)}
 	h.KeepsSessions = p.ejected(s, now) && !p.losesSession(s, Origin{}, now)
+	h.Doubted = h.Ejections > 0 && s.doubted.Load()
 	h.SessionsUntil = p.SessionsUntil(server)
 	if p.config.SlowStart > 0 && p.share(server, now) < 1 {
 		h.Ramped = max(now-time.Duration(s.rampSince.Load()), 1)
@@ -55,8 +61,12 @@ func (p *Pool) RestoreHealth(server int, h Health, now time.Duration) {
 		p.servers[server].rampSince.Store(int64(now - h.Ramped))
 	}
 	if s := p.servers[server]; h.Ejections > 0 {
-		if p.config.AdaptiveEjection {
-			h.Left = min(h.Left, p.config.FailTimeout)
+		s.doubted.Store(h.Doubted)
+		if !h.Doubted {
+			s.convicted.Store(int64(h.Ejections))
+		}
+		if p.isAdaptive(s) {
+			h.Left = min(h.Left, p.longestPause())
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

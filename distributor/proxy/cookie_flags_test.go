@@ -32,7 +32,9 @@ func TestCookieFlags(t *testing.T) {
 
 func TestCookieFlagsOfTheManual(t *testing.T) {
 	t.Parallel()
-	port := backend(t, func(w http.ResponseWriter, _ *http.Request) { w.Header()["Set-Cookie"] = []string{"XSRF-TOKEN=1", "s=2"} })
+	port := backend(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header()["Set-Cookie"] = []string{"XSRF-TOKEN=1", "s=2"}
+	})
 	_, at := serveExample(t, "distributor-routing.md", "cookie_flags", "", port)
 	res, _ := fetch(t, plainClient(t), "http://"+at)
 	if got := res.Header["Set-Cookie"]; !slices.Equal(got, []string{"XSRF-TOKEN=1; Secure", "s=2; Secure; HttpOnly; SameSite=Lax"}) {
