@@ -62,6 +62,8 @@ type Config struct {
 	Tunnels *Tunnels
 	// PendingTunnels has the VIPs for which directors still use another path, so that they stay ready if a tunnel cannot be set up.
 	PendingTunnels []netip.Addr
+	// Unenforceable has the restrictions of the file that would not apply; see [conf.Reader.Unenforceable].
+	Unenforceable conf.Errors
 }
 
 type rawConfig struct {
@@ -166,6 +168,7 @@ func validate(name string, r *conf.Reader, raw *rawConfig) (*Config, error) {
 		c.VIPs = append(c.VIPs, a)
 	}
 	c.readTunnel(r, &raw.Tunnel)
+	c.Unenforceable = r.Restrictions()
 	if err := r.Err(); err != nil {
 		return nil, err
 	}

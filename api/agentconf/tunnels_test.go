@@ -37,3 +37,13 @@ func TestTunnelAndAddressKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyListOfDirectorsIsUnenforceable(t *testing.T) {
+	const file = "vips: [192.0.2.10]\ncluster: {name: a, address: 10.0.0.11, key_file: k, join: [10.0.0.5]}\ntunnel:\n  directors: "
+	for value, want := range map[string]int{"": 1, "[]": 1, "[10.0.0.5]": 0} {
+		c, err := Parse("", []byte(file+value))
+		if err != nil || len(c.Unenforceable) != want {
+			t.Errorf("%q: got %+v, %v", value, c, err)
+		}
+	}
+}

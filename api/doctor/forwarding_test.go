@@ -139,7 +139,8 @@ func TestAdvertisementsAreKeptBeforeForwarding(t *testing.T) {
 }
 
 func TestNATOnlyNeedsTheInterfaceOfItsServers(t *testing.T) {
-	for server, key := range map[string]string{"10.1.0.11": "net.ipv4.conf.eth1.forwarding", "fd01::11": "net.ipv6.conf.eth1.force_forwarding"} {
+	keys := map[string]string{"10.1.0.11": "net.ipv4.conf.eth1.forwarding", "fd01::11": "net.ipv6.conf.eth1.force_forwarding"}
+	for server, key := range keys {
 		a, vip := netip.MustParseAddr(server), "10.0.0.100"
 		if a.Is6() {
 			vip = "fd00::100"

@@ -136,6 +136,7 @@ func (s *serviceReader) read() {
 		s.svc.Name = s.svc.Endpoint()
 	}
 	s.pool()
+	s.r.RejectEmpty(s.raw.Empty, "min_servers")
 	s.svc.MinServers = int(s.r.Int(s.raw.MinServers, "min_servers", 0, math.MaxUint16, 0))
 	s.checks()
 	s.drain()
@@ -504,6 +505,9 @@ func (s *serviceReader) server(r *conf.Reader, raw *rawServer, pos conf.Pos) (d 
 	}
 	var weightOK, upperOK, lowerOK bool
 	d.Weight, weightOK = number(raw.Weight, "weight", math.MaxUint16, 1)
+	if v := raw.UpperThreshold; !v.Set && v.Pos != (conf.Pos{}) { // a field of type EmptyKeys would make rawServer incomparable
+		r.RejectEmpty(conf.EmptyKeys{"upper_threshold": v.Pos}, "upper_threshold")
+	}
 	d.Upper, upperOK = number(raw.UpperThreshold, "upper_threshold", maxThreshold, 0)
 	d.Lower, lowerOK = number(raw.LowerThreshold, "lower_threshold", maxThreshold, 0)
 	ok = ok && weightOK && upperOK && lowerOK

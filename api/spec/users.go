@@ -48,6 +48,9 @@ func (rd *reader) scripts(d *rawDirector, r *conf.Reader) {
 	o := &rd.file.Director
 	o.ScriptCommands = readCommands(r, d.ScriptCommands)
 	o.Scripts = r.Bool(d.Scripts, "scripts", o.ScriptCommands != "")
+	if !d.ScriptUsers.Set && r.RejectEmpty(d.Empty, "script_users") {
+		o.ScriptCommands = noCommands
+	}
 	if !d.ScriptUsers.Set {
 		if o.AnyUser() {
 			rd.warn(d.Scripts.Pos, "director: scripts", "%s", AnyUserWarning)

@@ -153,6 +153,9 @@ func parseAs(kind, name string, content []byte) (validFile, error) {
 	switch kind {
 	case agentFile:
 		f, err := agentconf.Parse(name, content)
+		if err == nil {
+			err = f.Unenforceable.Refusal()
+		}
 		if err != nil {
 			return validFile{}, err
 		}
@@ -206,8 +209,7 @@ func parseSmallFile(kind, name string, content []byte) error {
 	}
 	switch kind {
 	case kubernetesFile:
-		_, err := kubeconf.Parse(name, content)
-		return err
+		return kubeconf.Check(name, content)
 	case htpasswdFile:
 		if _, err := passwords.Parse(content); err != nil {
 			return fmt.Errorf("%s: %w", name, err)

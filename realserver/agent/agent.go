@@ -151,6 +151,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	ready := make(chan struct{})
 	helpers.Go(func() { closeWhenReady(helpersCtx, ready, a, m) })
 	helpers.Go(func() {
+		m.reportRestrictions(cfg)
 		o.Follow(helpersCtx, ready, func(why string, err error) {
 			if err == nil {
 				err = reload(a, &current, changed, o, why)
@@ -236,6 +237,9 @@ func closeWhenReady(ctx context.Context, ready chan<- struct{}, a *realserver.Ag
 func reload(a *realserver.Agent, current *atomic.Pointer[agentconf.Config], changed func(), o Options, why string) error {
 	cfg, err := configcheck.Load(o.Config)
 	if err != nil {
+		return err
+	}
+	if err := cfg.Unenforceable.Refusal(); err != nil {
 		return err
 	}
 	before := current.Load()

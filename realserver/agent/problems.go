@@ -37,10 +37,19 @@ func (m *member) reportReload(initial, now *agentconf.Config, rejected error) {
 		m.report("file", problem.Rejected.New(problem.Details{Text: "the agent of " + name + " rejects its new file", Cause: rejected.Error()}))
 		return
 	}
-	m.report("file")
+	m.reportRestrictions(now)
 	if err := gossip.ReportPending(m.node, gossip.PendingKeys(initial.Cluster, now.Cluster), "run drover restart on "+name); err != nil {
 		m.log.Warn("failed to report the changes that need a restart", "error", err)
 	}
+}
+
+// reportRestrictions reports the restrictions of the file in force that would not apply. m is nil outside a cluster.
+func (m *member) reportRestrictions(c *agentconf.Config) {
+	var found []problem.Problem
+	for _, e := range c.Unenforceable {
+		found = append(found, problem.Unenforceable.New(problem.Details{Text: problem.Unenforceable.Phrase, Cause: e.Error()}))
+	}
+	m.report("file", found...)
 }
 
 // reportSettings reports why kernel settings cannot be applied; "" if they can.

@@ -44,6 +44,8 @@ type rawAdvertisement struct {
 	Preference  conf.Value `yaml:"preference"`
 	Prepend     conf.Value `yaml:"prepend"`
 	Peers       conf.List  `yaml:"peers"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 type rawAggregate struct {
@@ -104,6 +106,9 @@ func (o *Options) advertisements(r *conf.Reader, raw conf.At[[]conf.At[rawAdvert
 			}
 			known[p] = x.Pos.Line
 			a.VIPs = append(a.VIPs, p.Masked())
+		}
+		if in.RejectEmpty(v.V.Empty, "peers") {
+			a.Peers = []netip.Addr{netip.IPv4Unspecified()} // no router has that address
 		}
 		for _, x := range v.V.Peers {
 			i := slices.IndexFunc(o.Peers, func(p Peer) bool { return p.Name() == x.Text })

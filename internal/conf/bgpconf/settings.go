@@ -120,6 +120,8 @@ type rawPeer struct {
 	TTLSecurity  conf.Value `yaml:"ttl_security"`
 	DualStack    conf.Value `yaml:"dual_stack"`
 	NextHop      conf.Value `yaml:"next_hop"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // Read converts the mapping to Options; it returns nil if there is none. Errors are reported to r, the reader of the whole file; path is the location of that file.
@@ -203,6 +205,7 @@ func peer(r *conf.Reader, v *rawPeer, path string) Peer {
 	if v.PasswordFile.Set && p.PasswordFile == "" {
 		r.Errorf(v.PasswordFile.Pos, "password_file", "is empty: must be the path of a file with the password")
 	}
+	r.RejectEmpty(v.Empty, "password_file", "ttl_security") // the session stays: only this router can be its other end
 	if p.PasswordFile != "" && !filepath.IsAbs(p.PasswordFile) {
 		p.PasswordFile = filepath.Join(filepath.Dir(path), p.PasswordFile)
 	}

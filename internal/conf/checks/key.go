@@ -79,7 +79,9 @@ func (k *Key) appliesTo(kind Kind) bool { return k.Kinds == nil || slices.Contai
 var rawFields = func() map[string]int {
 	out := make(map[string]int)
 	for f := range reflect.TypeFor[Raw]().Fields() {
-		out[f.Tag.Get("yaml")] = f.Index[0]
+		if name := f.Tag.Get("yaml"); name != "-" {
+			out[name] = f.Index[0]
+		}
 	}
 	return out
 }()

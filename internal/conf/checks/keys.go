@@ -106,6 +106,8 @@ type Raw struct {
 	Protocol     conf.Value                  `yaml:"protocol"`
 	WeightHeader conf.Value                  `yaml:"weight_header"`
 	SelectsRole  conf.Value                  `yaml:"selects_role"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // Types of checks that share keys.

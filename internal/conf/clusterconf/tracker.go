@@ -74,6 +74,8 @@ type rawTracker struct {
 	StartTime   conf.Value `yaml:"start_time"`
 	SelectsRole conf.Value `yaml:"selects_role"`
 	AwaitClose  conf.Value `yaml:"await_close"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // trackers reads the trackers. The groups must have been read.
@@ -114,6 +116,7 @@ func (o *Options) trackers(r *conf.Reader, list conf.At[[]conf.At[rawTracker]]) 
 
 // readScope reads the groups that the tracker applies to, and the effect of a failure.
 func (t *Tracker) readScope(r *conf.Reader, w *rawTracker, groups []string) {
+	r.RejectEmpty(w.Empty, "groups")
 	for _, v := range w.Groups {
 		switch {
 		case !slices.Contains(groups, v.Text):

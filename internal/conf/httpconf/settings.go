@@ -57,6 +57,8 @@ type Raw struct {
 	TLS    conf.At[rawTLS] `yaml:"tls"`
 
 	ServerMetrics conf.Value `yaml:"server_metrics"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 type rawTLS struct {
@@ -65,6 +67,8 @@ type rawTLS struct {
 	Key      conf.Value `yaml:"key"`
 	Users    conf.Value `yaml:"users_file"`
 	ClientCA conf.Value `yaml:"client_ca"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // Read converts the mapping to Options. Errors are added to r, the reader of the whole file, and warnings are passed to warn; path is the
@@ -73,7 +77,7 @@ func Read(r *conf.Reader, raw conf.At[Raw], path string, warn func(pos conf.Pos,
 	in := r.In("http")
 	o := Options{NoServerMetrics: !in.Bool(raw.V.ServerMetrics, "server_metrics", true)}
 	known := make(map[netip.AddrPort]bool)
-	if l := raw.V.Listen; len(l) > 0 {
+	if l := raw.V.Listen; l != nil {
 		o.Listen, o.Written = addresses(in, l, known), true
 		for i, a := range o.Listen {
 			if !a.Addr().IsLoopback() && !r.Failed() {
@@ -96,6 +100,7 @@ func Read(r *conf.Reader, raw conf.At[Raw], path string, warn func(pos conf.Pos,
 		}
 		o.Hosts = append(o.Hosts, strings.ToLower(h.Text))
 	}
+	in.RejectEmpty(raw.V.Empty, "tls") // no address admits users then
 	if !raw.V.TLS.Set {
 		return o
 	}
@@ -117,6 +122,7 @@ func Read(r *conf.Reader, raw conf.At[Raw], path string, warn func(pos conf.Pos,
 	if o.TLS.Listen = addresses(in, t.Listen, known); len(t.Listen) == 0 {
 		in.Errorf(raw.V.TLS.Pos, "listen", "is required, such as 10.0.0.5:9443")
 	}
+	in.RejectEmpty(t.Empty, "client_ca") // no certificate admits a user then
 	in.Required(t.Cert, "cert", raw.V.TLS.Pos)
 	in.Required(t.Key, "key", raw.V.TLS.Pos)
 	in.Required(t.Users, "users_file", raw.V.TLS.Pos)

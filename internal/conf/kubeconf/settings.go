@@ -40,6 +40,8 @@ type rawRange struct {
 	Name       conf.Value `yaml:"name"`
 	Addresses  conf.List  `yaml:"addresses"`
 	AutoAssign conf.Value `yaml:"auto_assign"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 type rawFile struct {
@@ -53,6 +55,8 @@ type rawFile struct {
 	HealthPort   conf.Value                   `yaml:"health_port"`
 	Listen       conf.Value                   `yaml:"listen"`
 	Ranges       conf.At[[]conf.At[rawRange]] `yaml:"ranges"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // Parse reads the content of the file at path. Relative paths in it refer to its directory. Errors are of type [conf.Errors].
@@ -62,6 +66,24 @@ func Parse(path string, content []byte) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	return read(path, r, &raw)
+}
+
+// Check is like [Parse], and also rejects restrictions that would not apply.
+func Check(path string, content []byte) error {
+	var raw rawFile
+	r, err := conf.Parse(path, content, &raw)
+	if err != nil {
+		return err
+	}
+	if _, err := read(path, r, &raw); err != nil {
+		return err
+	}
+	return r.Restrictions().Refusal()
+}
+
+func read(path string, r *conf.Reader, raw *rawFile) (*Config, error) {
+	r.RejectEmpty(raw.Empty, "node_selector")
 	text := func(v conf.Value, key, def string) string {
 		if v.Set && v.Text == "" {
 			r.Errorf(v.Pos, key, "is empty: omit it for the default, %s", def)
@@ -77,7 +99,7 @@ func Parse(path string, content []byte) (*Config, error) {
 		NodeSelector: raw.NodeSelector.Text,
 		HealthPort:   int(r.Int(raw.HealthPort, "health_port", 0, 65535, 10256)),
 		Listen:       raw.Listen.Text,
-		Ranges:       readRanges(r, &raw),
+		Ranges:       readRanges(r, raw),
 	}
 	if _, ok := splitAddress(c.Listen); c.Listen != "" && !ok {
 		r.Errorf(raw.Listen.Pos, "listen", "%q must be an address and a port, such as 127.0.0.1:9181", c.Listen)
@@ -123,7 +145,8 @@ func readRanges(r *conf.Reader, raw *rawFile) (out []Range) {
 		if n := len(v.Addresses); n == 0 || n > maxRanges {
 			r.Errorf(entry.Pos, "addresses", "must be a list of 1 to %d addresses or ranges, such as [192.0.2.10-192.0.2.20]", maxRanges)
 		}
-		out = append(out, Range{v.Name.Text, readAddresses(r, v.Addresses), r.Bool(v.AutoAssign, "auto_assign", true)})
+		empty := r.RejectEmpty(v.Empty, "auto_assign")
+		out = append(out, Range{v.Name.Text, readAddresses(r, v.Addresses), r.Bool(v.AutoAssign, "auto_assign", !empty)})
 	}
 	return out
 }

@@ -56,6 +56,8 @@ type RawHook struct {
 	Standby conf.List  `yaml:"standby"`
 	Fault   conf.List  `yaml:"fault"`
 	Stop    conf.List  `yaml:"stop"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // ReadHooks parses a list of role hooks, and reports errors to r. groups are the groups of the cluster; nil for a standalone director.
@@ -69,6 +71,7 @@ func ReadHooks(r *conf.Reader, list conf.At[[]conf.At[RawHook]], groups []string
 	for i := range list.V {
 		raw, in := &list.V[i].V, r.In("role_hooks[%d]", i)
 		h := readHook(in, raw, list.V[i].Pos)
+		in.RejectEmpty(raw.Empty, "groups")
 		h.Groups = hookGroups(in, raw.Groups, groups)
 		pos := cmp.Or(raw.Name.Pos, list.V[i].Pos)
 		if line, duplicate := lines[h.Name]; duplicate {

@@ -33,6 +33,8 @@ type Raw struct {
 	Script     conf.List        `yaml:"script"`
 	User       conf.Value       `yaml:"user"`
 	Mail       conf.At[rawMail] `yaml:"mail"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 type rawMail struct {
@@ -43,6 +45,8 @@ type rawMail struct {
 	TLS      conf.Value `yaml:"tls"`
 	AuthFile conf.Value `yaml:"auth_file"`
 	CA       conf.Value `yaml:"ca"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
 }
 
 // levels maps the names of event levels.
@@ -95,6 +99,7 @@ func (x *reader) read() Sink {
 		Level:    levels[conf.OneOf(r, raw.Level, "level", "info", "info", "warn", "error")],
 		Events:   x.events(),
 	}
+	r.RejectEmpty(raw.Empty, "events", "secret_file", "ca") // the sink stays, because it reports this problem and every outage
 	var kinds []string
 	for _, k := range []struct {
 		name string
@@ -274,8 +279,9 @@ func (x *reader) mail(r *conf.Reader) *Mail {
 	raw, pos := &x.raw.Mail.V, x.raw.Mail.Pos
 	m := &Mail{AuthFile: x.file(r, raw.AuthFile, "auth_file"), CA: x.file(r, raw.CA, "ca")}
 	def := Opportunistic
-	if m.AuthFile != "" {
-		def = Required // otherwise an attacker could suppress STARTTLS and read the password
+	empty := r.RejectEmpty(raw.Empty, "tls", "auth_file", "ca")
+	if m.AuthFile != "" || m.CA != "" || empty {
+		def = Required // otherwise an attacker could suppress STARTTLS, and read the password or evade the check of the certificate
 	}
 	m.TLS = conf.OneOf(r, raw.TLS, "tls", def, Required, Opportunistic, Implicit, Off)
 	if m.AuthFile != "" && m.TLS != Required && m.TLS != Implicit {

@@ -379,12 +379,13 @@ func TestActionsHaveNames(t *testing.T) {
 func TestLastingSettingsAreNeverRestored(t *testing.T) {
 	const forward = "net.ipv4.ip_forward"
 	wanted := []Row{{Key: forward, Value: "1"}, {Key: ignore, Value: "1"}}
-	for name, first := range map[string]func(string) bool{"recorded by a predecessor": nil, "new": func(k string) bool { return k == forward }} {
+	lasting := func(key string) bool { return key == forward }
+	for name, first := range map[string]func(string) bool{"recorded by a predecessor": nil, "new": lasting} {
 		t.Run(name, func(t *testing.T) {
 			tr := newTree(t, map[string]string{forward: "0", ignore: "0"})
 			tr.opts.Lasting = first
 			must(t, forward+" written: 0 -> 1\n"+ignore+" written: 0 -> 1")(tr.keeper().Apply(wanted))
-			tr.opts.Lasting = func(key string) bool { return key == forward }
+			tr.opts.Lasting = lasting
 			must(t, ignore+" restored: 1 -> 0")(tr.keeper().Restore())
 			tr.want(forward, "1")
 			tr.stateGone()

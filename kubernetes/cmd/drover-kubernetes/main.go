@@ -72,6 +72,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err != nil && *container != "" && !*check { // a pod reports that, and uses the last valid settings
 		c, err = new(config.Config), nil
 	}
+	if err == nil && *check {
+		err = config.Refusal(*path)
+	}
 	var kubernetes *cluster.Client
 	if err == nil && *container == "" {
 		kubernetes, err = cluster.New(c, version)
@@ -90,6 +93,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	klog.SetSlogLogger(log.With("component", "client-go"))
 	log.Info("starting", "version", version, "source", c.Source)
 	if *container == "" {
+		if err := config.Refusal(*path); err != nil {
+			log.Error("a restriction cannot be enforced", "error", err)
+		}
 		err = serve(ctx, c, kubernetes, log)
 	} else {
 		err = runContainer(ctx, *container, c, log)

@@ -35,3 +35,9 @@ func Load(path string) (*Config, error) {
 	c, err := kubeconf.Parse(path, text)
 	return (*Config)(c), err
 }
+
+// Refusal returns the restrictions that would not apply in a file that [Load] has accepted; nil if there are none.
+func Refusal(path string) error {
+	text, _ := textfile.ReadArgument(path, textfile.MaxFile) // the default file may be missing
+	return kubeconf.Check(path, text)
+}

@@ -245,6 +245,9 @@ func (a *allocator) finish(c *claim) {
 		c.assigned = c.recorded
 	}
 	for _, address := range c.addresses() {
+		if c.closed[familyOf(address)] {
+			continue
+		}
 		switch why := a.unservable(address); why {
 		case "":
 			c.served = append(c.served, address)

@@ -14,6 +14,7 @@ type claim struct {
 	running   []service             // in the source that is in force
 	requested map[Family]netip.Addr // nil if the request is invalid
 	withheld  map[Family]bool       // the families that get no first address
+	closed    map[Family]bool       // the families that are not served
 	ranges    []netip.Prefix        // for addresses that are not requested
 	rangeName string                // "" unless the Service asks for a named range
 	recorded  map[Family]netip.Addr // the addresses in the status that the Service can keep
@@ -30,7 +31,8 @@ func newClaims(services []Service, running map[string][]service) (out []*claim) 
 		if !s.Managed {
 			continue
 		}
-		c := &claim{Service: s, running: running[namePrefix(s)], assigned: make(map[Family]netip.Addr), withheld: make(map[Family]bool)}
+		c := &claim{Service: s, running: running[namePrefix(s)], assigned: make(map[Family]netip.Addr), withheld: make(map[Family]bool),
+			closed: make(map[Family]bool)}
 		var err error
 		c.requested, err = parseRequest(s)
 		if err != nil {
@@ -89,11 +91,13 @@ func (c *claim) withhold(why string, families ...Family) {
 	}
 }
 
-// checkRestrictions keeps a new Service pending if it would be open to clients that it excludes.
+// checkRestrictions closes the families that would be open to clients that the Service excludes. They get no first address. One that they
+// have stays in the status, so that it returns with the correction, but the directors do not serve it.
 func (c *claim) checkRestrictions() {
 	for _, f := range c.Families {
 		if why := c.unenforced(f); why != "" {
-			c.withhold(why, f)
+			c.withhold(fmt.Sprintf("%s is not served, because %s", f, why), f)
+			c.closed[f] = true
 		}
 	}
 }
@@ -150,6 +154,7 @@ func (c *claim) hold(why string, ranges []netip.Prefix) {
 	c.warn("%s", why)
 	c.assigned = c.recorded
 	c.entries = slices.DeleteFunc(slices.Clone(c.running), func(s service) bool {
-		return c.recorded[familyOf(s.Address)] != s.Address || !within(ranges, s.Address)
+		f := familyOf(s.Address)
+		return c.closed[f] || c.recorded[f] != s.Address || !within(ranges, s.Address)
 	})
 }

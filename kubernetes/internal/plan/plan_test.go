@@ -221,7 +221,18 @@ func TestAddresses(t *testing.T) {
 		{"the annotation for source ranges", two, func(in *Input) {
 			in.add("a", "").annotate(sourceRangesAnnotation, "192.0.2.0/24").LoadBalancerIP = "10.0.0.129"
 			in.add("b", "10.0.0.128").annotate(sourceRangesAnnotation, "192.0.2.0/24")
-		}, "[] [10.0.0.128] / [10.0.0.128]", "nothing enforces"},
+		}, "[] [10.0.0.128] / []", "nothing enforces"},
+		{"source ranges close a family that is served", both, func(in *Input) {
+			dual(in.add("a", ""), false)
+			settle(t, in)
+			in.Services[0].SourceRanges = []string{"192.0.2.0/24"}
+		}, "[10.0.0.128 fd00::100] / [10.0.0.128]", "IPv6 is not served"},
+		{"source ranges close a Service whose change is rejected", "", func(in *Input) {
+			in.add("a", "")
+			settle(t, in)
+			in.Services[0].annotate(sourceRangesAnnotation, "192.0.2.0/24")
+			in.Rejected = map[Object]string{in.Services[0].Object: "too large"}
+		}, "[10.0.0.128] / []", "nothing enforces"},
 		{"the field overrides that annotation", "", func(in *Input) {
 			in.add("a", "").annotate(sourceRangesAnnotation, "192.0.2.0/24").SourceRanges = []string{" 192.0.2.0/24"}
 		}, "[10.0.0.128] / [10.0.0.128]", ""},

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/kubeconf"
 )
 
 // Keys in the Secret.
@@ -154,7 +155,10 @@ func (r *record) acceptValues(v *Values) error {
 	}
 	_, settingsErr := ParseSettings(v.settings)
 	if settingsErr == nil {
-		r.Settings = v.settings
+		settingsErr = kubeconf.Check("settings", []byte(v.settings))
+		if settingsErr == nil || r.Settings == "" { // without earlier settings, nothing would be served
+			r.Settings = v.settings
+		}
 	}
 	if err := errors.Join(directorErr, settingsErr); err != nil {
 		return fmt.Errorf("invalid values are ignored: %w", err)

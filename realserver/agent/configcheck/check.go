@@ -103,6 +103,9 @@ func Load(path string) (*agentconf.Config, error) {
 // Check validates a file and prints the errors and warnings, one per line, like a compiler.
 func Check(path string, stdout, stderr io.Writer) error {
 	cfg, err := Load(path)
+	if err == nil {
+		err = cfg.Unenforceable.Refusal()
+	}
 	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return cli.Exit("", daemon.ExitUsage)
