@@ -260,6 +260,8 @@ var refusals = map[string]string{
 	"host_mismatch":  "the target and the Host field name different hosts",
 	"bad_target":     "the path is not valid in a request",
 	"ambiguous_path": "servers interpret this path differently, and the interpretations match different routes",
+	"misdirected":    "a route restricts this host by server_name, and the handshake has another name",
+	"other_listener": "client_auth or server_name restricts this host on another listener, and the route does not name this one",
 }
 
 // Timeout limits a query to a distributor.

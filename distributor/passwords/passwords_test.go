@@ -124,3 +124,16 @@ func TestManyChecks(t *testing.T) {
 		t.Errorf("%d checks succeeded, want 100", good)
 	}
 }
+
+func TestInvalidLinesAreSkipped(t *testing.T) {
+	valid := "a:" + hashes["sha"] + "\n"
+	for text, want := range map[string]int{
+		"b:locked\n" + valid:                  1,
+		"a:locked\n" + valid:                  0,
+		valid + "daemon:*:19000:0:99999:7:::": 0,
+	} {
+		if u, err := Parse([]byte(text)); err == nil || u.Len() != want {
+			t.Errorf("%q: got %d users and %v, want %d and an error", text, u.Len(), err, want)
+		}
+	}
+}

@@ -9,9 +9,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -124,10 +126,25 @@ func TestChangedUsersFileIsReloaded(t *testing.T) {
 		t.Errorf("got %d", got)
 	}
 	b := filetest.Read(t, path)
-	filetest.Replace(t, path, "bob:builder")
+	filetest.Replace(t, path, "bob:locked\n"+b)
 	p.ReadChangedFiles()
-	if got := get("bob", "builder"); got != 200 {
-		t.Errorf("after an invalid change: got %d", got)
+	if bob, alice := get("bob", "builder"), get("alice", "wonderland"); bob != 401 || alice != 200 {
+		t.Errorf("with an invalid line: bob got %d, alice %d", bob, alice)
+	}
+	if warnings, _ := p.FileWarnings(time.Now()); len(warnings) != 1 || !strings.Contains(warnings[0], "line 1") {
+		t.Errorf("the warnings are %q", warnings)
+	}
+	if err := Check(p.current().file); err != nil {
+		t.Errorf("a distributor could not start: %v", err)
+	}
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []int{200, 401} { // an editor may be replacing it
+		p.ReadChangedFiles()
+		if got := get("alice", "wonderland"); got != want {
+			t.Errorf("without the file: got %d, want %d", got, want)
+		}
 	}
 	filetest.Replace(t, path, strings.ReplaceAll(b, "bob:", "eve:"))
 	p.ReadChangedFiles()

@@ -46,6 +46,13 @@ func newSiteTLS(f *distconf.File, keys *ticketKeys, issued *issued, previous []*
 		if err != nil {
 			return nil, fmt.Errorf("client_auth: %w", err)
 		}
+		if auth.CRL != "" {
+			t.clientCAs[key].salvage = func(previous, _ *clientAuthorities) (*clientAuthorities, string) {
+				next := *previous
+				next.revocations = previous.revocations.WithReadableLists()
+				return &next, "a change of client_auth's files is rejected, but the readable revocation lists apply in addition to the old ones"
+			}
+		}
 	}
 	for i := range f.Listeners {
 		l := &f.Listeners[i]

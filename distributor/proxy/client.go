@@ -98,7 +98,7 @@ func (x *exchange) identifyClient() {
 			x.https = bytes.EqualFold(proto, []byte("https"))
 		}
 	}
-	x.hides = x.hideIdentity(h, x.site.identity.ofListener[x.listenerIndex], true)
+	x.hides = x.hideIdentity(h, true)
 }
 
 // firstElement returns the first element of a list, which the outermost proxy has added.

@@ -93,7 +93,7 @@ func (e *excerpts) of(k excerptKey) *site {
 	switch {
 	case k.listener >= 0:
 		s.file.Listeners = []distconf.Listener{from.file.Listeners[k.listener]}
-		s.identity = &identityFields{ofListener: []fieldNames{from.identity.ofListener[k.listener]}}
+		s.identity = &identityFields{names: from.identity.names, restrictsPaths: []bool{from.identity.restrictsPaths[k.listener]}}
 	case k.route >= 0:
 		s.file.Routes = []distconf.Route{from.file.Routes[k.route]}
 	case k.pool >= 0:

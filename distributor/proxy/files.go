@@ -27,7 +27,7 @@ func readFiles(f *distconf.File) (*files, error) {
 		pages: map[string]*followed[string]{},
 	}
 	for _, path := range f.UserFiles() {
-		if err := follow(out.users, path, passwords.Parse); err != nil {
+		if err := followUsers(out.users, path); err != nil {
 			return nil, fmt.Errorf("basic_auth: %w", err)
 		}
 	}
@@ -45,6 +45,34 @@ func readFiles(f *distconf.File) (*files, error) {
 		}
 	}
 	return out, nil
+}
+
+// followUsers adds a password file to all. A file with invalid lines is accepted if it has a valid user.
+func followUsers(all map[string]*followed[*passwords.Users], path string) error {
+	err := follow(all, path, passwords.Parse)
+	x := all[path]
+	x.salvage = func(_, valid *passwords.Users) (*passwords.Users, string) {
+		if valid == nil || valid.Len() == 0 {
+			return new(passwords.Users), "a password file admits nobody"
+		}
+		return valid, "the invalid lines of a password file are skipped"
+	}
+	if valid := *x.value.Load(); err != nil && valid != nil && valid.Len() > 0 {
+		x.applyInvalid(valid, err)
+		return nil
+	}
+	return err
+}
+
+// SkippedUsers describes the first invalid line of each password file that is used nevertheless.
+func SkippedUsers(f *distconf.File) (out []string) {
+	all := map[string]*followed[*passwords.Users]{}
+	for _, path := range f.UserFiles() {
+		if followUsers(all, path) == nil {
+			out = all[path].appendFailure(out)
+		}
+	}
+	return out
 }
 
 // usersOf returns the users that a route or listener accepts.

@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"strings"
@@ -14,14 +16,19 @@ import (
 	"github.com/drover-lb/drover/internal/textfile"
 )
 
-// followed is the parsed content of one or more files. If a change is invalid, the last valid content stays in effect. Only one goroutine
-// may call reread.
+// followed is the parsed content of one or more files. If a change is invalid, the last valid content stays in effect, unless
+// salvage replaces it. Only one goroutine may call reread.
 type followed[T any] struct {
 	paths  []string
 	read   func() (T, error)
 	value  atomic.Pointer[T]
 	stamps []stamp // of the versions that were read last
 	failed string  // error of the last change; "" if it was valid
+
+	// salvage returns the content after an invalid change, if the previous one would keep somebody's access. result is what read has
+	// returned with the error. effect describes that content for messages. salvage may be nil.
+	salvage func(previous, result T) (content T, effect string)
+	effect  string // of the last change; "" if it was valid, or is not in effect
 }
 
 // followFiles reads files for the first time. It accepts a damaged certificate file, because there is no earlier content.
@@ -59,27 +66,50 @@ func follow[T any](all map[string]*followed[T], path string, parse func([]byte) 
 // reread reads the files again if they have changed, and reports whether there is new content.
 func (x *followed[T]) reread(log *slog.Logger) bool {
 	now := stampsOf(x.paths)
-	if (slices.Equal(now, x.stamps) && x.failed == "") || slices.ContainsFunc(x.paths, textfile.BeingWritten) {
+	settled := x.failed == "" || x.effect != ""
+	if (slices.Equal(now, x.stamps) && settled) || slices.ContainsFunc(x.paths, textfile.BeingWritten) {
 		return false
 	}
 	v, err := x.read()
+	if err != nil && x.applyInvalid(v, err) {
+		x.stamps = now
+		log.Error("changed file is invalid", "path", x.paths[0], "effect", x.effect, "error", err)
+		return true
+	}
 	if err != nil { // the stamps stay, because the cause may be temporary, such as a lack of file descriptors
 		if err.Error() != x.failed {
 			log.Error("changed file is invalid, its last valid content stays in effect", "path", x.paths[0], "error", err)
 		}
-		x.failed = err.Error()
+		x.failed, x.effect = err.Error(), ""
 		return false
 	}
 	x.value.Store(&v)
-	x.stamps, x.failed = now, ""
+	x.stamps, x.failed, x.effect = now, "", ""
 	log.Info("file reloaded", "path", x.paths[0])
 	return true
 }
 
-// appendFailure appends a warning if the last change is not in effect. x may be nil.
+// applyInvalid stores the result of salvage, and reports whether it has done so. It waits for the next attempt if the cause may pass: a
+// lack of resources, or a file that is missing for the first time, as while an editor saves it.
+func (x *followed[T]) applyInvalid(result T, err error) bool {
+	transient := slices.ContainsFunc([]error{unix.EMFILE, unix.ENFILE, unix.ENOMEM}, func(e error) bool { return errors.Is(err, e) })
+	justRemoved := errors.Is(err, fs.ErrNotExist) && x.failed != err.Error()
+	if x.salvage == nil || transient || justRemoved {
+		return false
+	}
+	v, effect := x.salvage(*x.value.Load(), result)
+	x.value.Store(&v)
+	x.failed, x.effect = err.Error(), effect
+	return true
+}
+
+// appendFailure appends a warning if the last change was invalid. x may be nil.
 func (x *followed[T]) appendFailure(out []string) []string {
 	if x == nil || x.failed == "" {
 		return out
+	}
+	if x.effect != "" {
+		return append(out, x.effect+": "+x.failed)
 	}
 	return append(out, "a change of "+strings.Join(x.paths, " or ")+" is rejected, the previous content stays in effect: "+x.failed)
 }

@@ -11,12 +11,16 @@ import (
 
 // identityFields are the names of the header fields in which the distributor reports who a client is, other than X-Forwarded-*: those of
 // copy_headers, and those that rules derive from a user name, a client certificate or address. A client must not supply them.
+//
+// The names apply to all pools and listeners, because one application may be behind several of them.
 type identityFields struct {
-	// ofPool has the names that any route to a pool sets. The application trusts them regardless of the route that a request took.
-	ofPool []fieldNames
-	// ofListener has the names of all pools and routes that a listener can reach. They apply until the pool of a request is known.
-	ofListener []fieldNames
+	names fieldNames
+	// restrictsPaths has the listeners, by index, whose clients must not name another path in one of pathOverrides.
+	restrictsPaths []bool
 }
+
+// pathOverrides are the fields from which some applications take the path of a request.
+var pathOverrides = fieldNames{"x-original-url", "x-rewrite-url"}
 
 // fieldNames is a set of header field names in lower case.
 type fieldNames []string
@@ -45,53 +49,19 @@ func (names *fieldNames) add(more ...string) {
 func isCredential(name string) bool { return name == "authorization" || name == "cookie" }
 
 func identityFieldsOf(f *distconf.File) *identityFields {
-	id := &identityFields{ofPool: make([]fieldNames, len(f.Pools)), ofListener: make([]fieldNames, len(f.Listeners))}
-	eachRoute := func(visit func(listener int, rt *distconf.Route)) {
-		for l := range f.Listeners {
-			for i := range f.Routes {
-				if f.Listeners[l].Protocol.Requests() && f.Fits(&f.Routes[i], l) {
-					visit(l, &f.Routes[i])
-				}
+	id := &identityFields{restrictsPaths: make([]bool, len(f.Listeners))}
+	for l := range f.Listeners {
+		if !f.Listeners[l].Protocol.Requests() {
+			continue
+		}
+		id.restrictsPaths[l] = f.RestrictsPaths(l)
+		for i := range f.Routes {
+			if f.Fits(&f.Routes[i], l) {
+				id.names.add(identityFieldsOfRoute(&f.Listeners[l], &f.Routes[i])...)
 			}
 		}
 	}
-	eachRoute(func(l int, rt *distconf.Route) {
-		names := identityFieldsOfRoute(&f.Listeners[l], rt)
-		id.ofListener[l].add(names...)
-		if rt.Pool >= 0 {
-			id.ofPool[rt.Pool].add(names...)
-		}
-		for _, pool := range authPools(&f.Listeners[l], rt) {
-			id.ofPool[pool].add(names...)
-		}
-	})
-	eachRoute(func(_ int, rt *distconf.Route) {
-		if rt.Mirror != nil {
-			id.ofPool[rt.Mirror.Pool].add(id.ofPool[rt.Pool]...)
-		}
-	})
-	eachRoute(func(l int, rt *distconf.Route) {
-		if rt.Pool >= 0 {
-			id.ofListener[l].add(id.ofPool[rt.Pool]...)
-		}
-		if rt.Mirror != nil {
-			id.ofListener[l].add(id.ofPool[rt.Mirror.Pool]...)
-		}
-		for _, pool := range authPools(&f.Listeners[l], rt) {
-			id.ofListener[l].add(id.ofPool[pool]...)
-		}
-	})
 	return id
-}
-
-// authPools returns the pools of the authentication services of a listener and a route.
-func authPools(l *distconf.Listener, rt *distconf.Route) (pools []int) {
-	for _, p := range [...]*distconf.Policy{l.Policy, rt.Policy} {
-		if p != nil && p.ForwardAuth != nil && p.ForwardAuth.Pool >= 0 {
-			pools = append(pools, p.ForwardAuth.Pool)
-		}
-	}
-	return pools
 }
 
 func identityFieldsOfRoute(l *distconf.Listener, rt *distconf.Route) fieldNames {
@@ -122,13 +92,19 @@ func identityFieldsOfRoute(l *distconf.Listener, rt *distconf.Route) fieldNames 
 	return names
 }
 
-// hideIdentity marks which received fields are hidden: those with one of the names, and X-Forwarded-* and its like if forwarded is true. It
-// reports whether there are any.
-func (x *exchange) hideIdentity(h *message.Header, names fieldNames, forwarded bool) (hides bool) {
+// hideIdentity marks which received fields are hidden: those that no client may send, and X-Forwarded-* and its like if forwarded is true.
+// It reports whether there are any.
+func (x *exchange) hideIdentity(h *message.Header, forwarded bool) (hides bool) {
+	names, guardsPath := x.site.identity.names, x.site.identity.restrictsPaths[x.listenerIndex]
 	for i := range h.Fields {
 		f := &h.Fields[i]
 		f.Flags &^= message.Hidden
-		if f.Flags&message.Added == 0 && (names.contains(f.Name) || forwarded && x.describesClient(f.Name) && !x.trusts(f.Name)) {
+		if f.Flags&message.Added != 0 {
+			continue
+		}
+		ofProxies := forwarded && x.describesClient(f.Name)
+		ofProxies = ofProxies || (guardsPath && pathOverrides.contains(f.Name))
+		if names.contains(f.Name) || (ofProxies && !x.trusts(f.Name)) {
 			f.Flags |= message.Hidden
 			hides = true
 		}
@@ -149,14 +125,15 @@ func (x *exchange) describesClient(name []byte) bool {
 // filterTrailers removes identity fields, and those that header rules set or remove, from the trailers of a request. Some servers merge
 // trailers into the header.
 func (x *exchange) filterTrailers(h *message.Header) {
-	names := x.site.identity.ofListener[x.listenerIndex]
+	names, guardsPath := x.site.identity.names, x.site.identity.restrictsPaths[x.listenerIndex]
 	var changes headerChanges
 	changes.rules[0] = x.listener.RequestHeaders
 	if x.route != nil {
 		changes.rules[1] = x.route.RequestHeaders
 	}
 	h.RemoveFunc(func(f *message.Field) bool {
-		return names.contains(f.Name) || x.describesClient(f.Name) || changes.removesFromRequest(f)
+		reserved := names.contains(f.Name) || (guardsPath && pathOverrides.contains(f.Name))
+		return reserved || x.describesClient(f.Name) || changes.removesFromRequest(f)
 	})
 }
 

@@ -46,9 +46,8 @@ func TestClientsCannotSupplyIdentityFields(t *testing.T) {
 	}{
 		{"/login", []string{"X_Debug: forged"}, "X-Authorization= X-Copy=alice X-Name=alice X-User=alice X-Verify=NONE"},
 		{"/open", nil, "X-Authorization=Bearer t X-Verify=NONE"},
-		{"/other", nil, "X-Authorization=Bearer t X-Copy=forged X-Name=forged X-User=forged X-Verify=NONE X.user=forged X_user=forged"},
-		{"/bare", nil, "X-Authorization=Bearer t X-Copy=forged X-Name=forged X-Real-Ip=forged X-User=forged X-Verify=NONE X.real.ip=forged " +
-			"X.user=forged X_user=forged"},
+		{"/other", nil, "X-Authorization=Bearer t X-Verify=NONE"},
+		{"/bare", nil, "X-Authorization=Bearer t X-Real-Ip=forged X-Verify=NONE X.real.ip=forged"},
 	} {
 		fields := append(row.fields, "Authorization: Bearer t")
 		for _, name := range []string{"X-User", "X_User", "X.User", "X-Name", "X-Copy", "X-Verify", "X_Verify", "X-Real-IP", "X.Real.IP"} {
@@ -139,5 +138,42 @@ func TestClientsCannotSupplyFieldsWithTheirAddress(t *testing.T) {
 	_, got := fetch(t, plainClient(t), "http://"+at+"/", "X-Client-IP: forged", "X-Forwarded-For: 192.0.2.1")
 	if strings.Contains(got, "forged") || !strings.Contains(got, "192.0.2.1") {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestClientsCannotOverrideARestrictedPath(t *testing.T) {
+	t.Parallel()
+	pool := localPool("a", backend(t, fieldsOf), ", client_fields: []")
+	for _, row := range []struct {
+		listener, routes string
+		passed           bool
+	}{
+		{"", "{path: /admin, answer: 403}, {pool: a}", false},
+		{"", "{not: {path: /admin}, pool: a}", false},
+		{"", "{path: {exact: /}, pool: a}", false},
+		{", forwarded_from: 127.0.0.0/8", "{path: /admin, answer: 403}, {pool: a}", true},
+		{"", "{client: 192.0.2.1, answer: 403}, {path: /static, pool: a}, {pool: a}", true},
+	} {
+		_, at := oneLoop(t, row.listener, pool, row.routes)
+		for _, name := range []string{"X-Original-URL", "x-rewrite-url"} {
+			if _, got := fetch(t, plainClient(t), "http://"+at+"/", name+": /admin"); strings.Contains(got, "/admin") != row.passed {
+				t.Errorf("%s%s: got %s", row.routes, row.listener, got)
+			}
+		}
+	}
+}
+
+func TestBlockedClientIsClosedOnTCPListener(t *testing.T) {
+	t.Parallel()
+	pool := localPool("a", backend(t, echo("a")), "")
+	for blocked, served := range map[string]bool{"127.0.0.0/8": false, "192.0.2.1": true} {
+		_, at := oneLoop(t, ", protocol: tcp", pool, "{client: "+blocked+", answer: 403}, {pool: a}")
+		res, err := plainClient(t).Get("http://" + at)
+		if err == nil {
+			_ = res.Body.Close()
+		}
+		if (err == nil) != served {
+			t.Errorf("with %s blocked: got %v", blocked, err)
+		}
 	}
 }

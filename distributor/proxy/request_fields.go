@@ -12,8 +12,8 @@ import (
 // requestFor returns the request for the servers of a pool. It is valid until the worker builds the next message.
 func (x *exchange) requestFor(pool int) *message.Request {
 	w, p := x.client.w, &x.site.file.Pools[pool]
-	if x.hides { // only the names that matter to this pool remain hidden
-		x.hideIdentity(&x.request.Header, x.site.identity.ofPool[pool], p.ForwardedFor || p.Forwarded)
+	if x.hides { // a pool without client_fields gets the client's own
+		x.hideIdentity(&x.request.Header, p.ForwardedFor || p.Forwarded)
 	}
 	r := &w.outgoing
 	r.CopyFrom(x.request)

@@ -15,4 +15,9 @@
 // is matched once for each possible interpretation, and the request is rejected unless all of them lead to the same route. So clients
 // cannot bypass a route by writing a path differently, regardless of the server behind it; and if only one route is possible, such paths
 // are accepted. Encoded dot segments, and dot segments combined with any of the others, are always rejected.
+//
+// # Guards
+//
+// A request that matches an open route is rejected if its server may take it for one of an earlier, restricted route: because of another
+// spelling of the path, such as /Admin, or because the client has avoided the server name or the listener that restricts its host.
 package route

@@ -73,7 +73,7 @@ func TestRoutesCannotBeBypassed(t *testing.T) {
 		target string
 		want   int // route, or -status
 	}{
-		{"/", 2}, {"/admin", 0}, {"/admin/", 0}, {"/admin/x?y=/../..", 0}, {"/administrator", 2}, {"/Admin", 2},
+		{"/", 2}, {"/admin", 0}, {"/admin/", 0}, {"/admin/x?y=/../..", 0}, {"/administrator", 2}, {"/Admin", -400},
 		{"/%61dmin", 0}, {"/%61%64min/x", 0}, {"/admin;x=1", 0}, {"/admin;/x", 0}, {"/static/.well-known", 1}, {"/static/a..b/...", 1},
 		{"/static/../admin", -400}, {"/static/%2e%2E/admin", -400}, {"/static/.%2e/admin", -400}, {"/static/..;/admin", -400},
 		{"/static/..%2fadmin", -400}, {"/static/..%5Cadmin", -400}, {"/static%2f..%2fadmin", -400}, {`/static/..\admin`, -400},
@@ -207,7 +207,7 @@ func linear(t *Table) *Table {
 	for i := range t.routes {
 		all = append(all, entry{Route: &t.routes[i], index: i, share: share(t.routes[i].Percent)})
 	}
-	return &Table{routes: t.routes, listeners: []list{{all: bucket{routes: all}}}}
+	return &Table{guards: t.guards, routes: t.routes, listeners: []list{{all: bucket{routes: all}}}}
 }
 
 func TestPathIndexMatchesLinearSearch(t *testing.T) {

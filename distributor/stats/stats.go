@@ -53,7 +53,7 @@ const (
 
 // OfRoute returns the reason for a refusal by route.Table.Match.
 func OfRoute(r route.Refusal) Reason {
-	return [...]Reason{BadRequest, NoRoute, BadHost, HostMismatch, BadTarget, AmbiguousPath}[r]
+	return [...]Reason{BadRequest, NoRoute, BadHost, HostMismatch, BadTarget, AmbiguousPath, HostMismatch, Unauthorized}[r]
 }
 
 // String returns the name used in metrics and logs.

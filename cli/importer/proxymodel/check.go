@@ -71,7 +71,7 @@ func checkRule(r Rule) (distconf.Route, error) {
 	if err != nil {
 		return distconf.Route{}, err
 	}
-	return file.Routes[0], nil
+	return file.Routes[len(file.Routes)-1], nil // a closure precedes a rule that does not fit the test listener
 }
 
 // CheckHeader returns why a distributor rejects a change of the fields of requests or responses.

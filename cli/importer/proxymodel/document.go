@@ -50,6 +50,9 @@ func (s *Site) Document() ([]byte, *distconf.File, error) {
 	}
 	text := []byte(head.String() + "\n" + body.String())
 	f, err := distconf.Parse("", text)
+	if err == nil {
+		err = f.Warnings.Refusal()
+	}
 	return text, f, err
 }
 
@@ -81,8 +84,10 @@ func (d *document) settings(s *Site) {
 	}
 	d.WriteString("routes:\n")
 	ended := make([]bool, len(s.Listeners))
+	explicit := len(s.Listeners) > 1 && slices.ContainsFunc(s.Listeners, (*Listener).restrictsNames)
 	for _, e := range sequence(s.Listeners, rules) {
-		needed := e.route.WithoutTLS // a route needs no condition on the listener if all others have no request left
+		// A route needs no condition on the listener if all others have no request left.
+		needed := e.route.WithoutTLS || (explicit && e.route.Pool != "")
 		for i, l := range s.Listeners {
 			if slices.Contains(e.listeners, i) {
 				e.route.Listener = append(e.route.Listener, cmp.Or(names[i], strconv.Itoa(l.Port)))
@@ -168,4 +173,14 @@ func (d *document) comment(indent, text string) {
 		line += " " + word
 	}
 	d.WriteString(line + "\n")
+}
+
+// restrictsNames reports whether the listener restricts host names in its handshakes. A distributor then closes these hosts on other
+// listeners, unless their routes name those listeners.
+func (l *Listener) restrictsNames() bool {
+	required := func(a ClientAuth) bool { return len(a.Hosts) > 0 && a.Mode != "optional" }
+	byName := func(r Rule) bool {
+		return slices.ContainsFunc(r.When, func(a Atom) bool { return a.Key == KeyServerName || a.Key == KeySpelledName })
+	}
+	return l.requests() && (slices.ContainsFunc(l.ClientAuth, required) || slices.ContainsFunc(l.Rules, byName))
 }

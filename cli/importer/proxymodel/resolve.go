@@ -95,7 +95,8 @@ const maxEarlier = 30
 func reachable(rules Rules) (out Rules) {
 	var index ruleIndex // also has the positions of removed rules
 	for _, r := range rules {
-		if !isReachable(r, out.at(index.implied(r.literals(), true))) {
+		r, live := r.withoutDeadValues(out, &index)
+		if !live || !isReachable(r, out.at(index.implied(r.literals(), true))) {
 			continue
 		}
 		for len(out) > 0 && r.replaces(out[len(out)-1]) {

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"time"
@@ -55,6 +56,41 @@ func ReadRevocations(path string, authorities []*x509.Certificate) (Revocations,
 	return r, nil
 }
 
+// WithReadableLists returns r with the entries of all lists that can be read in the current version of its file, which may be damaged.
+func (r *Revocations) WithReadableLists() Revocations {
+	out := Revocations{path: r.path, serials: map[string]map[string]bool{}}
+	for issuer, serials := range r.serials {
+		out.serials[issuer] = maps.Clone(serials)
+	}
+	file, _ := textfile.ReadFile(r.path, maxRevocationFile) // the caller has reported the error
+	for _, text := range [][]byte{textfile.DecodeAny(file), file} {
+		for part := range bytes.SplitSeq(text, []byte(beginPEM)) {
+			if block, _ := pem.Decode(certfile.DecodePEM(append([]byte(beginPEM), part...))); block != nil {
+				out.addReadable(block.Bytes)
+			}
+		}
+	}
+	out.addReadable(file)
+	out.lists = r.lists
+	return out
+}
+
+const beginPEM = "-----BEGIN "
+
+// addReadable adds the lists in DER format that begin anywhere in b.
+func (r *Revocations) addReadable(b []byte) {
+	const sequence = 0x30 // the tag of a list
+	for len(b) > 1 {
+		if b[0] == sequence {
+			if rest, err := r.add(b, nil); err == nil {
+				b = rest
+				continue
+			}
+		}
+		b = b[1:]
+	}
+}
+
 // notComment matches the remains of a list in the text between PEM blocks: binary data, a boundary, or a line of base64.
 var notComment = regexp.MustCompile(`(?m)[\x00-\x08]|--(BEGIN|END)|^\s*[A-Za-z0-9+/=]{64,}\s*$`)
 
@@ -72,7 +108,7 @@ func toDER(file []byte) (der []byte, err error) {
 			der, b = append(der, b[:len(b)-len(rest)]...), rest
 			continue
 		}
-		comment, _, found := bytes.Cut(b, []byte("-----BEGIN "))
+		comment, _, found := bytes.Cut(b, []byte(beginPEM))
 		_, rest, _ := bytes.Cut(b, []byte("-----END "))
 		_, rest, _ = bytes.Cut(rest, []byte("-----"))
 		text := b[min(len(comment), len(b)-len(rest)) : len(b)-len(rest)]

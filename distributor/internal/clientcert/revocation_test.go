@@ -69,4 +69,22 @@ func TestEveryRevocationTakesEffect(t *testing.T) {
 			t.Errorf("%s: got %s (%v), want %s", row.name, got, err, row.want)
 		}
 	}
+	old, err := ReadRevocations(filetest.Temp(t, "crl", other), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, file := range map[string]string{
+		"text before PEM":      "\x01 junk\n" + text(der),
+		"PEM after half a PEM": text(der)[:90] + text(der),
+		"half a PEM after PEM": text(der) + text(der)[:90],
+		"DER between damage":   der[:50] + der + der[:50],
+	} {
+		old.path = filetest.Temp(t, "crl", file)
+		r := old.WithReadableLists()
+		for serial, want := range map[int64]bool{1: true, 2: true, 3: false} {
+			if r.Revoked(&x509.Certificate{RawIssuer: ca, SerialNumber: big.NewInt(serial)}) != want {
+				t.Errorf("%s: serial number %d is not revoked = %v", name, serial, want)
+			}
+		}
+	}
 }

@@ -166,6 +166,7 @@ func badFiles(f *distconf.File, missing ...string) (out []string) {
 	for _, d := range proxy.DamagedFiles(f) {
 		out = append(out, d.Error())
 	}
+	out = append(out, proxy.SkippedUsers(f)...)
 	for _, path := range f.UserFiles() {
 		check("basic_auth", path, true)
 	}

@@ -32,7 +32,7 @@ type File struct {
 	// Drained are the names of real servers that get no new requests, regardless of their weight in the pools.
 	Drained []string
 
-	// Warnings are settings that are valid but probably a mistake. They are formatted like errors.
+	// Warnings are settings that are valid but probably a mistake, and the unenforceable restrictions, for which Routes has closures.
 	Warnings conf.Errors
 
 	explicit explicitSettings // only for a specification, and a file that uses one
@@ -333,9 +333,16 @@ func (r *Route) OfRequests() bool { return !r.FitsConnections(false) }
 
 // FitsConnections reports whether the route can match a connection. decrypted is true if the listener has terminated its TLS.
 func (r *Route) FitsConnections(decrypted bool) bool {
-	ofHTTP := len(r.Hosts)+len(r.Paths)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Queries) > 0 || r.Pool < 0 || r.Policy != nil
-	return !ofHTTP && (decrypted || r.Certificate == nil) &&
-		!slices.ContainsFunc(r.Not, func(not *Route) bool { return !not.FitsConnections(decrypted) })
+	if r.ofHTTP() || (r.Certificate != nil && !decrypted) {
+		return false
+	}
+	acts := r.Blocks() || (r.Pool >= 0 && r.Policy == nil)
+	return acts && !slices.ContainsFunc(r.Not, func(not *Route) bool { return !not.FitsConnections(decrypted) })
+}
+
+// ofHTTP reports whether the route has a condition that only requests can match.
+func (r *Route) ofHTTP() bool {
+	return len(r.Hosts)+len(r.Paths)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Queries) > 0
 }
 
 // Host is a host name or a wildcard.

@@ -77,7 +77,6 @@ func TestInvalidListenerKeys(t *testing.T) {
 func TestInvalidRouteKeys(t *testing.T) {
 	for keys, want := range map[string]string{
 		"client_certificate: {subject: alice}":               "is not a distinguished name",
-		"client_certificate: {subject: []}":                  "is empty",
 		"client_certificate: {fingerprint: 'AB:CD'}":         "64 hexadecimal digits",
 		"client_certificate: {present: false, issuer: CN=a}": "cannot be combined",
 		"rewrite_location: true":                             "must have from and to",

@@ -20,6 +20,15 @@ type rawConditions struct {
 
 	ClientCertificate conf.At[rawCertificateCondition] `yaml:"client_certificate"`
 	ServerNameRegexp  conf.Value                       `yaml:"server_name_regexp"`
+
+	Empty conf.EmptyKeys `yaml:"-"`
+}
+
+// route returns the conditions as those of a route.
+func (w *rawConditions) route() *rawRoute {
+	return &rawRoute{Client: w.Client, ServerName: w.ServerName, ALPN: w.ALPN, Host: w.Host, Path: w.Path, Method: w.Method,
+		Header: w.Header, Cookie: w.Cookie, Query: w.Query, ClientCertificate: w.ClientCertificate, ServerNameRegexp: w.ServerNameRegexp,
+		Empty: w.Empty}
 }
 
 // maxNot is the maximum number of groups in the not condition of a route.
@@ -33,12 +42,10 @@ func (x *routeReader) not() {
 	}
 	for i := range x.raw.Not {
 		w := &x.raw.Not[i].V
-		group := routeReader{reader: x.reader, r: x.r.In("not"), raw: &rawRoute{Client: w.Client, ServerName: w.ServerName, ALPN: w.ALPN, Host: w.Host, Path: w.Path,
-			Method: w.Method, Header: w.Header, Cookie: w.Cookie, Query: w.Query, ClientCertificate: w.ClientCertificate,
-			ServerNameRegexp: w.ServerNameRegexp}}
+		group := routeReader{reader: x.reader, r: x.r.In("not"), raw: w.route()}
 		group.connection()
 		group.request()
-		if len(x.file.Conditions(&group.out)) == 0 && !x.r.Stopped() {
+		if len(x.file.Conditions(&group.out))+len(w.Empty) == 0 && !x.r.Stopped() {
 			group.r.Errorf(x.raw.Not[i].Pos, "", "requires a condition, such as {client: 10.0.0.0/8}")
 		}
 		x.out.Not = append(x.out.Not, &group.out)

@@ -4,55 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/drover-lb/drover/internal/conf"
 )
-
-// maxComparisons limits the search for unreachable routes to about one second.
-const maxComparisons = 20_000_000
-
-// overlaps adds warnings for routes that can never match, and for unused listeners and pools.
-func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawListener], pools []conf.At[rawPool]) {
-	f := rd.file
-	open := make([][]int, len(f.Routes)) // listeners where each route can match
-	used, served := f.usedPools(), make([]bool, len(f.Listeners))
-	var earlier routeIndex
-	left := maxComparisons
-	for i := range f.Routes {
-		r := &f.Routes[i]
-		place := label("routes", i, list[i].V.Name)
-		open[i] = f.matchingListeners(r)
-		for _, l := range open[i] {
-			served[l] = true
-		}
-		if len(open[i]) == 0 {
-			rd.warn(list[i].Pos, place, "can never match: %s", f.unmatchedReason(r))
-			continue
-		}
-		rd.tlsTraps(r, open[i], list[i].Pos, place)
-		if left <= 0 {
-			continue
-		}
-		candidates := earlier.candidates(r)
-		left -= len(candidates)
-		if at := slices.IndexFunc(candidates, func(j int) bool { return f.Routes[j].hides(r) && contains(open[j], open[i]) }); at >= 0 {
-			j := candidates[at]
-			rd.warn(list[i].Pos, place, "can never match: routes[%d] in line %d matches the same requests first", j, list[j].Pos.Line)
-		} else {
-			earlier.add(r, i)
-		}
-	}
-	for i, yes := range served {
-		if !yes {
-			rd.warn(listeners[i].Pos, label("listeners", i, listeners[i].V.Name, listeners[i].V.Port), "no route can match its requests or connections")
-		}
-	}
-	for i, yes := range used {
-		if !yes {
-			rd.warn(pools[i].Pos, label("pools", i, pools[i].V.Name), "no route uses it")
-		}
-	}
-}
 
 // Fits reports whether the route can match requests or connections of the listener.
 func (f *File) Fits(r *Route, listener int) bool {
@@ -89,7 +41,7 @@ func (f *File) unmatchedReason(r *Route) string {
 func (r *Route) hides(other *Route) bool {
 	return r.WithoutTLS == other.WithoutTLS &&
 		excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
-		covers(r.Clients, other.Clients, func(a, b netip.Prefix) bool { return a.Bits() <= b.Bits() && a.Contains(b.Addr()) }) &&
+		covers(r.Clients, other.Clients, prefixCovers) &&
 		covers(r.ServerNames, other.ServerNames, Host.covers) &&
 		r.coversServerNameRegexp(other) &&
 		covers(r.ALPN, other.ALPN, equal) &&
@@ -103,6 +55,8 @@ func (r *Route) hides(other *Route) bool {
 func (r *Route) coversServerNameRegexp(other *Route) bool {
 	return r.ServerNameRegexp == nil || other.ServerNameRegexp != nil && r.ServerNameRegexp.String() == other.ServerNameRegexp.String()
 }
+
+func prefixCovers(a, b netip.Prefix) bool { return a.Bits() <= b.Bits() && a.Contains(b.Addr()) }
 
 func equal(a, b string) bool { return a == b }
 

@@ -77,6 +77,10 @@ type reader struct {
 	pools     map[string]int
 	clustered bool // pools can have members from the cluster
 	shared    bool // the content is the specification of a cluster
+
+	origins  []origin  // by index in file.Routes, from [reader.enforce] on
+	closures []closure // not inserted yet
+	closed   int       // number of inserted closures
 }
 
 func newReader(name string, r *conf.Reader) *reader {
@@ -85,6 +89,7 @@ func newReader(name string, r *conf.Reader) *reader {
 
 // serves reads listeners, pools and routes.
 func (rd *reader) serves(raw *rawFile) {
+	clearEmptyKeys(raw)
 	rd.readListeners(raw.Listeners)
 	rd.readPools(raw.Pools)
 	rd.listenerPolicies(raw.Listeners.V)
@@ -108,7 +113,7 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	rd.overlaps(raw.Routes.V, raw.Listeners.V, raw.Pools.V)
+	rd.enforce(raw)
 	return rd.file, nil
 }
 

@@ -57,7 +57,7 @@ func (rd *reader) readRoutes(list conf.At[[]conf.At[rawRoute]]) {
 // forgeable warns about conditions on header fields that only trusted proxies may send.
 func (x *routeReader) forgeable() {
 	for i, f := range x.out.Headers {
-		if name := strings.ToLower(f.Name); !strings.HasPrefix(name, "x-forwarded-") && name != "forwarded" {
+		if !f.forwarded() {
 			continue
 		}
 		for j := range x.file.Listeners {
