@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/internal/conf/distconf"
@@ -73,12 +74,22 @@ type attemptOwner interface {
 func (a *attempt) aim(c *client, s *site, pool int, q *route.Request) {
 	a.client, a.site, a.pool, a.source = c, s, pool, q.Client
 	a.keep, a.avoid, a.session = -1, -1, -1
-	a.origin, a.key = originOf(q), balance.NoKey
+	a.origin = originOf(q)
 	if p := a.config(); p.Balance == distconf.Hashed {
-		if key, ok := q.Key(&p.Hash); ok {
-			a.key = key
-		}
+		a.key = keyOf(q, &p.Hash)
 	}
+}
+
+// keyOf returns the hash key of a request. A field such as X-Forwarded-For is never missing: the distributor sets it to the client.
+func keyOf(q *route.Request, h *distconf.Hash) uint64 {
+	key, ok := q.Key(h)
+	if !ok && h.By == distconf.ByHeader && isForwardedField(message.Bytes(h.Name)) {
+		key, ok = q.Key(&distconf.Hash{By: distconf.ByClient})
+	}
+	if !ok {
+		return balance.NoKey
+	}
+	return key
 }
 
 // moveTo continues with another version of the pool. The attempt must have no server.

@@ -37,3 +37,22 @@ func TestHashedSessionWaitsForItsServer(t *testing.T) {
 		t.Errorf("got %q and %v, want server %s", got, err, home)
 	}
 }
+
+func TestRequestsWithoutTheHashedField(t *testing.T) {
+	t.Parallel()
+	servers := ""
+	for _, name := range []string{"a", "b"} {
+		servers += fmt.Sprintf("'127.0.0.1:%s', ", backend(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Server", name) }))
+	}
+	for field, want := range map[string]int{"X-Session": 2, "X-Forwarded-For": 1} {
+		_, at := oneLoop(t, "", "{name: a, hash: {by: header, name: "+field+"}, real_servers: ["+servers+"]}", "{pool: a}")
+		used := map[string]bool{}
+		for range 4 {
+			res, _ := fetch(t, plainClient(t), "http://"+at)
+			used[res.Header.Get("X-Server")] = true
+		}
+		if len(used) != want {
+			t.Errorf("%s: got %v, want %d servers", field, used, want)
+		}
+	}
+}

@@ -21,6 +21,7 @@ func noteDefaults(s *proxymodel.Site) {
 	}
 	if s.ServesRequests() {
 		s.AddCaveat("unless a pool has single_request, all requests reuse idle connections to servers, as with http-reuse always")
+		s.AddCaveat("a request is cancelled at its server when its client leaves, as with option abortonclose")
 	}
 	s.AddCaveat("timeouts that are not written: " + proxymodel.DefaultTimeouts() +
 		"; HAProxy uses timeout client or server instead, or has no limit")

@@ -13,22 +13,13 @@ import (
 
 // changeHeader translates the actions on header fields. A field whose new value has no translation is removed.
 func (r *rule) changeHeader(s state) proxymodel.Rules {
-	if s.inResponse && r.addsCookieAttributes() {
-		r.st.Omit(proxymodel.CookieAttributes)
-		return r.next(s)
+	if !s.inResponse {
+		return r.editHeader(s)
+	}
+	if flagged, ok := r.addCookieFlags(s); ok {
+		return r.next(flagged)
 	}
 	return r.editHeader(s)
-}
-
-// wholeCookie matches the expressions whose first group is a whole cookie: any, one with a name, or one without an attribute.
-var wholeCookie = regexp.MustCompile(`^\^?\(\^?(?:[\w=-]*\.[*+]|\(\?:\.\(\?![^()]*\)\)\*)\$?\)\$?$`)
-
-// addsCookieAttributes reports whether the rule only appends attributes such as Secure to cookies.
-func (r *rule) addsCookieAttributes() bool {
-	attributes, keeps := strings.CutPrefix(r.arg(2), `\1`)
-	replacesCookie := strings.HasPrefix(r.verb, "replace-") && strings.EqualFold(r.arg(0), "Set-Cookie") && wholeCookie.MatchString(r.arg(1))
-	return replacesCookie &&
-		keeps && proxymodel.IsCookieAttributes(attributes)
 }
 
 func (r *rule) editHeader(s state) proxymodel.Rules {
@@ -163,12 +154,23 @@ var formatVariables = map[string]string{
 	"ci": "src", "HM": "method", "HP": "path", "HPO": "path", "HQ": "query-with-mark", "HU": "pathq", "fp": "dst_port", "ID": "unique-id",
 }
 
-// format returns a log format with the placeholders of a distributor's file.
-func (r *rule) format(text string, s state) (out string, err error) {
-	if proxymodel.HasPlaceholder(formatPart.ReplaceAllString(text, " ")) {
+// format returns a log format for a header field, with the placeholders of a distributor's file.
+func (r *rule) format(text string, s state) (string, error) {
+	constant := func(part string) string { // a constant can complete a placeholder
+		if value, err := r.formatWith(part, s, strings.Clone); err == nil && !proxymodel.HasPlaceholder(value) {
+			return value
+		}
+		return " "
+	}
+	if proxymodel.HasPlaceholder(formatPart.ReplaceAllStringFunc(text, constant)) {
 		return "", proxymodel.ErrBraces
 	}
-	out = formatPart.ReplaceAllStringFunc(strings.ReplaceAll(text, "?%[query]", "%HQ"), func(part string) string {
+	return r.formatWith(text, s, strings.Clone)
+}
+
+// formatWith is like format for any place. encode returns a literal text as that place needs it.
+func (r *rule) formatWith(text string, s state, encode func(string) string) (out string, err error) {
+	out = proxymodel.MapTemplate(strings.ReplaceAll(text, "?%[query]", "%HQ"), formatPart, func(part string) string {
 		if part == "%%" {
 			return "%"
 		}
@@ -181,8 +183,11 @@ func (r *rule) format(text string, s state) (out string, err error) {
 		if !ok && err == nil {
 			err = fmt.Errorf("a distributor has no placeholder for %s here", map[bool]string{true: x.fetch, false: part}[isSample])
 		}
+		if !proxymodel.HasPlaceholder(value) {
+			return encode(value)
+		}
 		return value
-	})
+	}, encode)
 	return out, err
 }
 

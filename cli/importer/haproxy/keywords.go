@@ -76,7 +76,7 @@ var differing = proxymodel.NewKeywords(map[string]string{
 })
 
 // equivalent lists the harmless lines that describe a distributor.
-var equivalent = []string{"option redispatch", "option http-keep-alive", "http-reuse always", "option clitcpka"}
+var equivalent = []string{"option redispatch", "option http-keep-alive", "http-reuse always", "option clitcpka", "option abortonclose"}
 
 // omitted lists the lines that change the behaviour, but whose absence opens nothing, with the consequence.
 var omitted = proxymodel.NewKeywords(map[string]string{

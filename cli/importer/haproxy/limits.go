@@ -22,7 +22,9 @@ var (
 
 // refuses reports whether the action rejects a request or connection.
 func (r *rule) refuses() bool {
-	return r.err == nil && slices.Contains([]string{"deny", "reject", "tarpit", "silent-drop"}, r.verb)
+	status, _ := strconv.Atoi(r.after("status"))
+	returnsError := r.verb == "return" && status >= 400
+	return r.err == nil && (returnsError || slices.Contains([]string{"deny", "reject", "tarpit", "silent-drop"}, r.verb))
 }
 
 // findCriterion returns the match of an expression in a term of a conjunction, and the condition without that term.
@@ -94,6 +96,9 @@ func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
 func (r *rule) noteStatus(status string) {
 	if r.after("deny_status") != status && r.after("status") != status {
 		r.st.Approximate("clients get " + status)
+	}
+	if len(r.args) > 2 {
+		r.st.Approximate("the response has the distributor's own body and fields")
 	}
 }
 

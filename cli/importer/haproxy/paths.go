@@ -10,6 +10,7 @@ import (
 
 var (
 	backreference = regexp.MustCompile(`\\(\d)`)
+	groupSyntax   = regexp.MustCompile(`\$[\d{]`)
 	// substitution is the usual way to strip a prefix.
 	substitution = regexp.MustCompile(`^%\[path,regsub\(["']?(\^[^,]+?)["']?,["']?([^,]*?)["']?(?:,g?)?\)\]$`)
 
@@ -43,6 +44,9 @@ func (r *rule) changePath(s state) proxymodel.Rules {
 func (r *rule) rewrite() (p proxymodel.Path, err error) {
 	withQuery := !strings.HasSuffix(r.verb, "-path")
 	text := r.arg(0)
+	if groupSyntax.MatchString(r.arg(1)) || groupSyntax.MatchString(text) {
+		return p, errors.New("a route would read the dollar sign in the new path as a capture group")
+	}
 	m := substitution.FindStringSubmatch(text)
 	plainExpression := m != nil && proxymodel.ValidRegexp(m[1]) && !strings.Contains(m[1], "|")
 	switch {

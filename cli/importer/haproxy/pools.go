@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // poolKey identifies the pool of a backend, or of one of its servers.
@@ -137,7 +138,7 @@ func (t *translator) balance(r *reader, p *proxymodel.Pool) {
 	case "roundrobin", "static-rr":
 		p.Balance = "roundrobin"
 	case "leastconn", "random":
-		l.st.Differs("the less busy of two random servers is used")
+		l.st.Differs(proxymodel.LeastConn)
 	case "source", "src":
 		p.Hash.By = "client"
 	case "uri", "path":
@@ -154,7 +155,9 @@ func (t *translator) balance(r *reader, p *proxymodel.Pool) {
 			p.Servers[i].Backup, p.Backups = i > 0, "one"
 		}
 	case "url_param", "rdp-cookie":
-		l.st.Omit("the server with the fewest connections is used, as a pool hashes only the client, the path, a cookie or a field")
+		l.st.Approximate(proxymodel.HashesClient)
+		p.Hash.By = "client"
+		return
 	default:
 		r.fail(l, proxymodel.ErrUnknown)
 	}
@@ -168,7 +171,7 @@ func boundLoad(r *reader, p *proxymodel.Pool) {
 	n, _ := strconv.Atoi(r.last("hash-balance-factor").word(1))
 	if n > 100 && p.Hash.By != "" && r.last("hash-type").word(1) == "consistent" {
 		r.take("hash-balance-factor")
-		p.Hash.Factor = min(n, proxymodel.MaxBalanceFactor)
+		p.Hash.Factor = min(n, distconf.NoBalanceLimit)
 	}
 }
 
@@ -194,8 +197,8 @@ func keepSessions(r *reader, servers []server, p *proxymodel.Pool) {
 func (t *translator) persistence(r *reader, p *proxymodel.Pool) {
 	r.takeAll("dynamic-cookie-key")
 	if l := r.take("cookie"); l != nil && t.http {
-		p.Sticky = &proxymodel.Sticky{Cookie: l.word(1), Secure: slices.Contains(l.words, "secure"), Domain: l.after("domain")}
-		l.st.Differs("only the name, secure and the first domain are carried over; sticky has keys for other attributes")
+		p.Sticky = insertedCookie(l)
+		l.st.Differs("only the name, secure, SameSite and the first domain are carried over; sticky has keys for other attributes")
 		if r.option("redispatch") == nil {
 			l.st.Differs("a session moves as soon as its server refuses a connection, as with option redispatch")
 		}
@@ -204,20 +207,7 @@ func (t *translator) persistence(r *reader, p *proxymodel.Pool) {
 			p.Sticky = &proxymodel.Sticky{Enabled: true}
 		}
 	}
-	for _, l := range r.takeAll("stick") {
-		switch x, _ := parseSample(l.word(2)); {
-		case !slices.Contains([]string{"src", "cook", "res.cook", "hdr", "res.hdr", "urlp", "url_param", "payload_lv"}, x.fetch):
-			r.fail(l, errors.New("the table might keep all clients on one server; use backup servers for that"))
-		case p.Sticky != nil:
-			l.st.Approximate("the cookie keeps clients on their servers")
-		case x.fetch != "src" && t.http:
-			l.st.Approximate("a cookie of the distributor keeps clients on their servers")
-			p.Sticky = &proxymodel.Sticky{Enabled: true}
-		default:
-			l.st.Approximate("a hash of the client's address selects the server")
-			p.Balance, p.Hash = "", proxymodel.Hash{By: "client"}
-		}
-	}
+	t.stickRules(r, p)
 }
 
 // resolvers translates the section that a server names for its host name.

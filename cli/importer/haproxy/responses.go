@@ -32,6 +32,9 @@ func (t *translator) finish(s state, a proxymodel.Action, build func(proxymodel.
 		if len(sets) == 0 {
 			a := a
 			a.Response, a.RateLimit = s.response, s.limits.RateLimit
+			if a.Pool != "" {
+				a.CookieFlags = s.cookieFlags
+			}
 			return build(a)
 		}
 		s.proxy = sets[0].proxy
@@ -152,6 +155,9 @@ func (r *rule) redirection() (out redirection, err error) {
 			out.appendSlash = true
 		case "set-cookie", "clear-cookie":
 			i++
+			if proxymodel.HasPlaceholder(r.arg(i)) {
+				return out, proxymodel.ErrBraces
+			}
 			attributes := map[string]string{"set-cookie": "; path=/;", "clear-cookie": "; path=/; Max-Age=0;"}[w]
 			out.cookies = append(out.cookies, proxymodel.Header{Op: proxymodel.OpAdd, Name: "Set-Cookie", Value: r.arg(i) + attributes})
 		default:
@@ -168,7 +174,9 @@ func (r *rule) redirect(s state) proxymodel.Rules {
 		location += "://%[req.fhdr(host)]"
 	}
 	if err == nil && (r.word(0) != "redirect" || x.kind == "scheme") { // the directive redirect has no log format
-		location, err = r.format(location, s)
+		location, err = r.formatWith(location, s, proxymodel.URLText)
+	} else {
+		location = proxymodel.URLText(location)
 	}
 	if err == nil && x.kind != "location" && (s.path.QueryChanged() || x.appendSlash && s.path.Changed()) {
 		err = errors.New("a redirect cannot use the result of this rewrite")

@@ -14,12 +14,13 @@ type state struct {
 	by      *line    // that has selected the backend
 	line    *line    // whose condition is being evaluated
 
-	edits    []edit // of the request's fields, in order
-	response []proxymodel.Header
-	path     proxymodel.Path
-	vars     map[string]stored
-	limits   proxymodel.Policy
-	users    map[string]bool // whether the request has the password of a user in a list, by the key of the list
+	edits       []edit // of the request's fields, in order
+	response    []proxymodel.Header
+	cookieFlags []proxymodel.CookieFlags
+	path        proxymodel.Path
+	vars        map[string]stored
+	limits      proxymodel.Policy
+	users       map[string]bool // whether the request has the password of a user in a list, by the key of the list
 
 	timeouts struct{ server, tunnel *line } // of set-timeout
 

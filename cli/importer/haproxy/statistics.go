@@ -18,6 +18,7 @@ func (t *translator) page(s state, by *line, path proxymodel.Path) proxymodel.Ru
 		p := proxymodel.Pool{Name: "statistics", At: by.Place}
 		p.Servers = []proxymodel.Server{{Address: pageAddress}}
 		t.pagePool, _ = t.site.AddPool(p)
+		t.site.PublishesPage = true
 	}
 	a := proxymodel.Action{Settings: proxymodel.Settings{Pool: t.pagePool, Rewrite: path}, By: by.st, From: s.proxy.notes}
 	a.Request = []proxymodel.Header{{Op: proxymodel.OpSet, Name: "Host", Value: pageAddress}, {Op: proxymodel.OpRemove, Name: "Authorization"}}
@@ -51,7 +52,7 @@ func (t *translator) statistics(s state, then step) proxymodel.Rules {
 			To: "/" + proxymodel.Group(1)}
 	}
 	inPage := proxymodel.Test(proxymodel.KeyPath, "", proxymodel.Value{Match: proxymodel.Begins, Text: dir})
-	entry := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: dir, Status: 302}}, By: by.st}
+	entry := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: proxymodel.URLText(dir), Status: 302}}, By: by.st}
 	rules := proxymodel.If(inPage, t.page(s, by, strip), proxymodel.Do(entry))
 	policy, causes := t.statisticsAccess(lines, s)
 	if rules = rules.Require(policy, by.st); causes != nil {

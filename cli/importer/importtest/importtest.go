@@ -102,3 +102,14 @@ func (r Result) Outcome(q Request) string {
 	target, _, _ := x.AppendTarget(nil, to)
 	return strings.TrimSpace(prefix + r.File.Pools[to.Pool].Name + " " + string(target))
 }
+
+// CookieFlags returns cookie_flags of the last route of the first listener, as YAML on one line.
+func (r Result) CookieFlags() string {
+	rules := r.Site.Listeners[0].Rules
+	for _, p := range proxymodel.Pairs(rules[len(rules)-1].Settings) {
+		if p.Key == "cookie_flags" {
+			return p.Value
+		}
+	}
+	return ""
+}

@@ -89,7 +89,6 @@ var omitted = proxymodel.NewKeywords(map[string]string{
 	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
 	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
 	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
-	"proxy_cookie_flags":          proxymodel.CookieAttributes,
 	"auth_delay":                  "a failed authentication is not delayed",
 	"gunzip gunzip_buffers":       "responses are not decompressed",
 	"proxy_bind grpc_bind":        "the kernel selects the source address",
@@ -109,7 +108,7 @@ var switches = proxymodel.NewKeywords(map[string]string{
 var reasons = proxymodel.NewKeywords(map[string]string{
 	"sub_filter add_before_body add_after_body ssi image_filter xslt_stylesheet proxy_set_body": "a distributor does not change bodies",
 	"proxy_method proxy_pass_request_*":             "a distributor forwards the method, header and body of a request",
-	"proxy_cookie_domain":                           "a distributor changes only the path of cookies; set the attribute in the application",
+	"proxy_cookie_domain":                           "a distributor does not change the domain of cookies; set it in the application",
 	"proxy_cache_purge":                             "a distributor has no cache, and would forward the requests that purge it",
 	"ssl_session_fetch_by_* ssl_session_store_by_*": "a distributor runs no code",
 	"modsecurity":                                   "a distributor has no such filter; run one behind it, as a pool",
@@ -161,6 +160,8 @@ func (t *translator) untranslated(s *scope, irrelevant []string, readers ...read
 		case (isSwitch || isOmitted) && inForce.arg(0) == "off":
 			inForce.st.Done("")
 		case slices.ContainsFunc(irrelevant, func(prefix string) bool { return strings.HasPrefix(d.name, prefix) }):
+		case strings.HasSuffix(d.name, "ssl_conf_command") && strings.EqualFold(d.arg(0), "Ciphersuites"): // ssl_ciphers for TLS 1.3
+			d.st.Differs(proxymodel.OwnTLS)
 		case isOmitted:
 			inForce.st.Omit(consequence)
 		default:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/cli/importer/importtest"
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 func TestDirectivesThatResembleHarmlessOnes(t *testing.T) {
@@ -48,7 +49,7 @@ func TestCaveatsOfChangedPaths(t *testing.T) {
 
 func TestLoadDoesNotMoveHashedClients(t *testing.T) {
 	r := importtest.Import(t, Read, "upstream app { ip_hash; server 10.0.0.1; server 10.0.0.2; } server {"+app+"}")
-	if got := r.File.Pools[0].Hash.Factor; got != proxymodel.MaxBalanceFactor {
+	if got := r.File.Pools[0].Hash.Factor; got != distconf.NoBalanceLimit {
 		t.Errorf("got %d\n%s", got, r.Text)
 	}
 }

@@ -90,7 +90,7 @@ func (t *translator) respond(s state, by *directive, answer proxymodel.Answer) p
 func (t *translator) redirect(s state, by *directive, status int, to string) proxymodel.Rules {
 	return t.bind(to+" "+values(s.scope, "add_header", 1), s, func(s state) proxymodel.Rules {
 		l := t.newLeaf(s)
-		location, err := t.placeholders(t.expand(to, s), s, true)
+		location, err := t.placeholders(proxymodel.URLTemplate(t.expand(to, s), variable), s, true)
 		if err != nil {
 			l.fail(by, err)
 		}
@@ -124,7 +124,7 @@ func (t *translator) content(s state) proxymodel.Rules {
 	pass := handler(s.scope)
 	texts := pass.arg(0) + " " + t.accessValues(s)
 	if pass != nil {
-		texts += " " + t.headerValues(s, pass) + values(s.scope, "add_header", 1)
+		texts += " " + t.headerValues(s, pass) + values(s.scope, "add_header", 1) + cookieValues(s.scope)
 	}
 	return t.bind(texts, s, func(s state) proxymodel.Rules {
 		l := t.newLeaf(s)

@@ -3,6 +3,7 @@ package nginx
 import (
 	"cmp"
 	"errors"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -220,7 +221,8 @@ func (t *translator) enter(c choice, s state) proxymodel.Rules {
 	}
 	t.targets[c.directive] = true
 	if c.addsSlash {
-		return t.redirect(s, c.directive, 301, c.path+"$is_args$args")
+		path := strings.ReplaceAll((&url.URL{Path: c.path}).EscapedPath(), "$", "%24")
+		return t.redirect(s, c.directive, 301, path+"$is_args$args")
 	}
 	rest := func() proxymodel.Rules {
 		return t.run(c.block, s, func(s state) proxymodel.Rules {

@@ -204,24 +204,6 @@ func (l *leaf) defaultLocationRule(a *proxymodel.Action, to target) []proxymodel
 	return []proxymodel.Replacement{{From: to.scheme + "://" + to.host + cmp.Or(to.uri, "/"), To: path}}
 }
 
-// cookieRules translates proxy_cookie_path.
-func (l *leaf) cookieRules(a *proxymodel.Action) {
-	for _, d := range l.takeAll("proxy_cookie_path") {
-		from, to := l.expand(d.arg(0), l.state), l.expand(d.arg(1), l.state)
-		if path, attributes, _ := strings.Cut(to, ";"); proxymodel.IsCookieAttributes(";" + attributes) {
-			d.st.Approximate(proxymodel.CookieAttributes)
-			to = path
-		}
-		switch {
-		case from == "off", from == to && len(l.scope.all(d.name)) == 1:
-		case !strings.HasPrefix(from, "/") || variable.MatchString(from+to) || strings.Contains(to, ";"):
-			l.fail(d, errors.New("rewrite_cookie_path replaces fixed prefixes of the path only"))
-		default:
-			a.RewriteCookiePath = append(a.RewriteCookiePath, proxymodel.Replacement{From: from, To: to})
-		}
-	}
-}
-
 // compression translates gzip.
 func (l *leaf) compression() *proxymodel.Compression {
 	on, types, size := l.take("gzip").arg(0) == "on", l.take("gzip_types"), l.take("gzip_min_length")

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/drover-lb/drover/cli/importer/proxymodel"
 )
 
 // signIn translates the error_page for status 401 of a location with auth_request. It returns the value of sign_in, or "". redirects is
@@ -103,7 +105,7 @@ var (
 
 // signInURL returns a location with the placeholders of sign_in, or "" if it has other variables.
 func (l *leaf) signInURL(text string) string {
-	text = l.expand(text, state{scope: l.scope, vars: l.vars})
+	text = proxymodel.URLTemplate(l.expand(text, state{scope: l.scope, vars: l.vars}), variable)
 	if origin := ownOrigin.FindString(text); strings.HasPrefix(origin, l.expand("$scheme:", l.state)) {
 		text = text[len(origin)-1:]
 	}

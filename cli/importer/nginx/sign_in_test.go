@@ -56,10 +56,9 @@ func TestSignInAmongOtherStatuses(t *testing.T) {
 func TestReportHasTheEdit(t *testing.T) {
 	for server, want := range map[string]string{
 		"location /git/ { rewrite ^ $request_uri; rewrite ^/git(/.*) $1 break; proxy_pass http://app$uri; }": "strip_prefix",
-		app + "proxy_cookie_flags a secure;": "a distributor cannot change them",
-		app + "access_log /a filtered;":      "a distributor cannot filter it",
-		app + "access_log /a paths;":         "access_log: false",
-		app + "access_log /a whole;":         "",
+		app + "access_log /a filtered;": "a distributor cannot filter it",
+		app + "access_log /a paths;":    "access_log: false",
+		app + "access_log /a whole;":    "",
 	} {
 		r := importtest.Import(t, Read, upstreams+`map $remote_addr $masked { default 0; } log_format filtered '$masked ' '$request';
 			log_format paths '$remote_addr $uri'; log_format whole '$remote_addr $masked ${request_uri}'; server { `+server+" }")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -154,7 +155,7 @@ func (l *leaf) upstream(block *directive, p *proxymodel.Pool) {
 			servers = append(servers, d)
 			l.upstreamServer(d, p)
 		case "least_conn", "random":
-			d.st.Differs("the less busy of two random servers is used")
+			d.st.Differs(proxymodel.LeastConn)
 			p.Balance = ""
 		case "ip_hash":
 			d.st.Differs(proxymodel.OtherHash + "; it covers the whole IPv4 address instead of its first three bytes")
@@ -162,8 +163,7 @@ func (l *leaf) upstream(block *directive, p *proxymodel.Pool) {
 		case "hash":
 			l.hash(d, p)
 		case "sticky":
-			p.Sticky = &proxymodel.Sticky{Enabled: true}
-			d.st.Approximate("a cookie of the distributor keeps clients on their servers")
+			sticky(d, p)
 		case "resolver":
 			d.st.Approximate(proxymodel.SystemResolver)
 		case "keepalive", "keepalive_requests", "keepalive_time", "keepalive_timeout":
@@ -187,8 +187,12 @@ func (l *leaf) upstream(block *directive, p *proxymodel.Pool) {
 	}
 }
 
+// sessionVariable matches an expanded key that may identify a session, and does not begin with the host or the URL, as that of a cache does.
+var sessionVariable = regexp.MustCompile(`^[^$]*\$\{(?:remote_addr\}|arg_|cookie_|http_(?:[^h]|h[^o]))`)
+
 func (l *leaf) hash(d *directive, p *proxymodel.Pool) {
-	name := variableName(l.expand(d.arg(0), state{}))
+	key := l.expand(d.arg(0), state{})
+	name := variableName(key)
 	switch kind, rest, _ := strings.Cut(name, "_"); {
 	case strings.ContainsAny(name, "${}"):
 	case name == "remote_addr":
@@ -203,11 +207,16 @@ func (l *leaf) hash(d *directive, p *proxymodel.Pool) {
 	case kind == "http":
 		p.Hash = proxymodel.Hash{By: "header", Name: fieldName(rest)}
 	}
-	if p.Hash.By == "" {
+	switch {
+	case p.Hash.By != "":
+		d.st.Differs(proxymodel.OtherHash)
+	case sessionVariable.MatchString(key):
+		p.Hash.By = "client"
+		d.st.Approximate(proxymodel.HashesClient)
+	default:
 		d.st.Omit("servers take turns, as a pool hashes only the client, the path, a cookie or a header field")
 		return
 	}
-	d.st.Differs(proxymodel.OtherHash)
 	p.Balance = ""
 }
 

@@ -31,6 +31,7 @@ type Settings struct {
 	KeepLocation      bool          // rewrite_location: false
 	RewriteLocation   []Replacement `yaml:"rewrite_location,one"`
 	RewriteCookiePath []Replacement `yaml:"rewrite_cookie_path,one"`
+	CookieFlags       []CookieFlags `yaml:"cookie_flags,one"`
 	Mirror            string        `yaml:"mirror"`
 	Timeout           time.Duration `yaml:"timeout"`
 	Timeouts          RouteTimeouts `yaml:"timeouts"`
@@ -244,12 +245,3 @@ var placeholder = regexp.MustCompile(`\{([a-z_]+|header\.[^}]+)\}`)
 
 // HasPlaceholder reports whether a distributor replaces a part of a header value or location.
 func HasPlaceholder(text string) bool { return placeholder.MatchString(text) }
-
-// CookieAttributes is the consequence of omitting a directive that only adds attributes such as Secure to cookies.
-const CookieAttributes = "cookies keep the attributes that the server sets, as a distributor cannot change them; " +
-	"set Secure, HttpOnly and SameSite in the application"
-
-var cookieAttributes = regexp.MustCompile(`^(?i)(?:\s*;\s*(?:secure|httponly|partitioned|samesite=\w+))+[\s;]*$`)
-
-// IsCookieAttributes reports whether a text is a list of such attributes, each after a semicolon.
-func IsCookieAttributes(text string) bool { return cookieAttributes.MatchString(text) }

@@ -74,11 +74,17 @@ func either(a, b Rules, causes []Cause) Rules {
 		out.Request, out.Response, other.Request, other.Response = nil, nil, nil, nil
 		request, requestDiffers := commonChanges(x.Request, y.Request)
 		response, responseDiffers := commonChanges(x.Response, y.Response)
-		if x.Causes != nil || y.Causes != nil || !out.Same(&other) || slices.Contains(request, Header{Op: OpRemove, Name: "Host"}) {
+		flags, merged := eitherCookieFlags(x.CookieFlags, y.CookieFlags)
+		out.CookieFlags, other.CookieFlags = flags, flags
+		open := x.Causes == nil && y.Causes == nil && merged
+		if !open || !out.Same(&other) || slices.Contains(request, Header{Op: OpRemove, Name: "Host"}) {
 			return nil
 		}
 		out.Request, out.Response = request, response
 		for _, c := range causes {
+			if !reflect.DeepEqual(x.CookieFlags, y.CookieFlags) {
+				c.By.Approximate(c.Err.Error() + "; cookies get the attributes whether or not this condition holds")
+			}
 			if requestDiffers || responseDiffers {
 				c.By.Omit(c.Err.Error() + "; header fields that depend on this condition are never added, and removed if it could overwrite them")
 			}

@@ -12,6 +12,9 @@ const (
 	SystemResolver = "names are resolved with /etc/resolv.conf; unless its name servers know them, the pool has no servers"
 	ResolvedAgain  = "the name is resolved every 10s instead of once, so the pool depends on DNS"
 	OtherHash      = "the hash differs, so a client or key can move to another server once"
+	OwnCookie      = "a cookie of the distributor keeps clients on their servers"
+	HashesClient   = "a hash of the client's address selects the server, so clients behind one address share a server"
+	LeastConn      = "an idle server is used; if all are busy, the less busy of two random ones"
 	Reuses         = "unless the pool has single_request, connections to servers are always reused, and closed after 30s without a request"
 	OwnTLS         = "a distributor has its own ciphers, session tickets and other TLS parameters"
 	RetriesOnce    = "a request that a server has received is repeated at most once, within a budget, and only if it is a GET, HEAD, " +

@@ -83,7 +83,7 @@ func (d *document) settings(s *Site) {
 		d.commentedItem(p)
 	}
 	d.WriteString("routes:\n")
-	ended := make([]bool, len(s.Listeners))
+	ended, named := make([]bool, len(s.Listeners)), map[string]int{}
 	explicit := len(s.Listeners) > 1 && slices.ContainsFunc(s.Listeners, (*Listener).restrictsNames)
 	for _, e := range sequence(s.Listeners, rules) {
 		// A route needs no condition on the listener if all others have no request left.
@@ -97,6 +97,9 @@ func (d *document) settings(s *Site) {
 		}
 		if !needed {
 			e.route.Listener = nil
+		}
+		if s.PublishesPage {
+			e.route.Name = e.route.nextName(named)
 		}
 		if e.action.remark != "" {
 			d.comment("  ", e.action.remark)

@@ -53,6 +53,7 @@ func (d *document) draftRoute(closed route, a *Action) {
 		}
 	}
 	open := Rule{Action: &Action{Settings: settings}}.route()
+	open.Name = closed.Name
 	open.Listener, open.WithoutTLS, open.Conditions, open.Not = closed.Listener, closed.WithoutTLS, closed.Conditions, closed.Not
 	if open.Header != nil || open.Cookie != nil || open.Query != nil || open.Not != nil { // their values may be credentials
 		open.Conditions, open.Not = Conditions{}, nil

@@ -63,15 +63,13 @@ type Hash struct {
 	Factor int    `yaml:"balance_factor"` // 0: as in the old proxies, load does not move a key to another server
 }
 
-// MaxBalanceFactor lets one of up to 100 equal servers have all requests.
-const MaxBalanceFactor = 10_000
-
 // Sticky is the cookie that keeps a client on its server.
 type Sticky struct {
-	Enabled bool   `yaml:"enabled,short"`
-	Cookie  string `yaml:"cookie"`
-	Secure  bool   `yaml:"secure"`
-	Domain  string `yaml:"domain"`
+	Enabled  bool   `yaml:"enabled,short"`
+	Cookie   string `yaml:"cookie"`
+	Secure   bool   `yaml:"secure"`
+	SameSite string `yaml:"same_site"`
+	Domain   string `yaml:"domain"`
 
 	DrainTimeout time.Duration `yaml:"drain_timeout"`
 }
@@ -165,7 +163,7 @@ type Step struct {
 // distributor would reject the pool.
 func (s *Site) AddPool(p Pool) (string, error) {
 	if p.Hash.By != "" && p.Hash.Factor == 0 {
-		p.Hash.Factor = MaxBalanceFactor
+		p.Hash.Factor = distconf.NoBalanceLimit
 	}
 	for _, have := range s.indexedPools().similar[p.origin()] {
 		if reflect.DeepEqual(have.PoolSettings, p.PoolSettings) {

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // The mappings of a distributor's file that have no counterpart in a Site.
 type (
 	route struct {
+		Name       string   `yaml:"name"`
 		Listener   []string `yaml:"listener,one"`
 		WithoutTLS bool     `yaml:"without_tls"`
 		Conditions
@@ -102,6 +104,16 @@ func (r Rule) route() route {
 		}
 	}
 	return out
+}
+
+// nextName returns a name that only shows the action of the route. counts has the number of earlier routes for each action.
+func (r *route) nextName(counts map[string]int) string {
+	action := cmp.Or(r.Pool, "redirect")
+	if r.Answer != nil {
+		action = "answer"
+	}
+	counts[action]++
+	return action + "-" + strconv.Itoa(counts[action])
 }
 
 func (p Path) querySuffix() (out string) {

@@ -22,6 +22,9 @@ type Site struct {
 	// Decodes is true if the old proxy decodes and normalizes a path before it compares it.
 	Decodes  bool
 	Refusals []Refusal
+	// PublishesPage is true if routes lead to the distributor's own page. All routes then get names, because the default names on that page
+	// would show their paths, hosts and clients.
+	PublishesPage bool
 	// Closures are the places that refuse what the old proxy may have served. Resolve adds the closed rules.
 	Closures []Closure
 

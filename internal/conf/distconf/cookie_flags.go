@@ -48,7 +48,7 @@ func (x *routeReader) cookieFlags() (out []CookieFlags) {
 			cookiePath(r, w.Path, "path")
 		}
 		rule.readAttributes(r, w)
-		if rule.Remove == nil {
+		if selects := w.Name.Set || w.Regexp.Set || w.Path.Set; !selects && rule.Remove == nil {
 			r.Errorf(list[i].Pos, "", "must have secure, http_only, same_site or partitioned, such as {secure: true}")
 		}
 		out = append(out, rule)

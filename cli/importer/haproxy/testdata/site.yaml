@@ -101,33 +101,39 @@ pools:
   - {name: statistics, real_servers: ['127.0.0.1:9181']}
 routes:
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
-  - listener: 80
+  - name: answer-1
+    listener: 80
     path: {regexp: '^/\.well-known/acme-challenge/'}
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
     not: {header: {name: ':path', regexp: '^/\.well-known/acme-challenge/'}}
     answer: 400
-  - listener: 80
+  - name: redirect-1
+    listener: 80
     not: {path: {regexp: '^/\.well-known/acme-challenge/'}}
     redirect: {location: 'https://{host}{path}{query}', status: 301}
-  - {listener: 80, pool: letsencrypt}
-  - listener: 8404
+  - {name: letsencrypt-1, listener: 80, pool: letsencrypt}
+  - name: statistics-1
+    listener: 8404
     path: {regexp: '^/stats/'}
     method: [GET, HEAD]
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
     strip_prefix: /stats
     timeouts: {tunnel: 1h}
     pool: statistics
-  - listener: 8404
+  - name: answer-2
+    listener: 8404
     path: {regexp: '^/stats/'}
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
     answer: 405
-  - listener: 8404
+  - name: redirect-2
+    listener: 8404
     path: {regexp: '^/stats'}
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
     redirect: /stats/
-  - {listener: 8404, answer: 503}
+  - {name: answer-3, listener: 8404, answer: 503}
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
-  - path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+  - name: answer-4
+    path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
     client: 192.0.2.66
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
     not:
@@ -135,7 +141,8 @@ routes:
       - {header: {name: Host, regexp: ':|\.$'}}
     answer: 403
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
-  - host: admin.example.com
+  - name: answer-5
+    host: admin.example.com
     path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
     client: 192.0.2.7
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
@@ -146,7 +153,8 @@ routes:
       - {header: {name: Host, regexp: ':|\.$'}}
     answer: 400
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
-  - host: admin.example.com
+  - name: answer-6
+    host: admin.example.com
     path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
     not:
@@ -157,19 +165,26 @@ routes:
       - {client: 192.0.2.7, header: {name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}}
       - {client: 192.0.2.7}
     answer: 400
-  - {client: 192.0.2.66, header: {name: Host, regexp: ':|\.$'}, answer: 403}
-  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, pool: static}
-  - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, percent: 5, pool: canary}
-  - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, pool: web}
-  - path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+  - {name: answer-7, client: 192.0.2.66, header: {name: Host, regexp: ':|\.$'}, answer: 403}
+  - {name: static-1, path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, pool: static}
+  - {name: canary-1, client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, percent: 5, pool: canary}
+  - {name: web-1, client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, pool: web}
+  - name: static-2
+    path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
     header: {name: Host, regexp: ':|\.$'}
     rate_limit: {rate: 10/s, burst: 100}
     max_body_size: 10485760
     pool: static
-  - {header: {name: Host, regexp: ':|\.$'}, percent: 5, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: canary}
-  - {header: {name: Host, regexp: ':|\.$'}, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
-  - {client: 192.0.2.66, answer: 403}
-  - host: admin.example.com
+  - name: canary-2
+    header: {name: Host, regexp: ':|\.$'}
+    percent: 5
+    rate_limit: {rate: 10/s, burst: 100}
+    max_body_size: 10485760
+    pool: canary
+  - {name: web-2, header: {name: Host, regexp: ':|\.$'}, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
+  - {name: answer-8, client: 192.0.2.66, answer: 403}
+  - name: admin-1
+    host: admin.example.com
     client: 192.0.2.7
     basic_auth:
       users:
@@ -177,12 +192,13 @@ routes:
         - 'bob:HASH'
       realm: Staff
     pool: admin
-  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, pool: static}
-  - {client: 192.0.2.7, percent: 5, pool: canary}
-  - {host: www.example.com, client: 192.0.2.7, pool: web}
-  - {host: api.example.com, client: 192.0.2.7, rewrite: {regexp: '^/api/(.*)', to: /$1}, pool: api}
-  - {client: 192.0.2.7, pool: web}
-  - host: admin.example.com
+  - {name: static-3, path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, pool: static}
+  - {name: canary-3, client: 192.0.2.7, percent: 5, pool: canary}
+  - {name: web-3, host: www.example.com, client: 192.0.2.7, pool: web}
+  - {name: api-1, host: api.example.com, client: 192.0.2.7, rewrite: {regexp: '^/api/(.*)', to: /$1}, pool: api}
+  - {name: web-4, client: 192.0.2.7, pool: web}
+  - name: admin-2
+    host: admin.example.com
     basic_auth:
       users:
         - 'alice:$5$saltsalt$9FoGMiIUvuvq4YUlyvkvg5JK9L4nK5vXHqWNf9Qd2y7'
@@ -191,12 +207,17 @@ routes:
     rate_limit: {rate: 10/s, burst: 100}
     max_body_size: 10485760
     pool: admin
-  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: static}
-  - {percent: 5, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: canary}
-  - {host: www.example.com, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
-  - host: api.example.com
+  - name: static-4
+    path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+    rate_limit: {rate: 10/s, burst: 100}
+    max_body_size: 10485760
+    pool: static
+  - {name: canary-4, percent: 5, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: canary}
+  - {name: web-5, host: www.example.com, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
+  - name: api-2
+    host: api.example.com
     rate_limit: {rate: 10/s, burst: 100}
     max_body_size: 10485760
     rewrite: {regexp: '^/api/(.*)', to: /$1}
     pool: api
-  - {rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
+  - {name: web-6, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
