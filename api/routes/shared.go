@@ -27,15 +27,20 @@ type Socket struct {
 	Monitor      *access.Monitor             // receives the audit trail; may be nil
 }
 
+// MetricsHandler serves metrics to Prometheus.
+func MetricsHandler(g prometheus.Gatherer) http.Handler {
+	return promhttp.HandlerFor(g, promhttp.HandlerOpts{
+		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: metricsTimeout,
+	})
+}
+
 // ForSocket returns the handler for the requests on a socket: the table, /metrics and the probes.
 func (t Table) ForSocket(s Socket) http.Handler {
 	mux := http.NewServeMux()
 	if s.Scrape != nil {
 		mux.Handle("GET /metrics", s.Scrape)
 	} else if s.Metrics != nil {
-		mux.Handle("GET /metrics", promhttp.HandlerFor(s.Metrics, promhttp.HandlerOpts{
-			ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: metricsTimeout,
-		}))
+		mux.Handle("GET /metrics", MetricsHandler(s.Metrics))
 	}
 	HandleProbes(mux, s.Alive, s.Ready)
 	t.audited(s.Monitor).register(mux)

@@ -72,6 +72,9 @@ func (s *Site) run(ctx context.Context, o *httpconf.Options) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	s.feed.start(ctx, &all)
+	if s.publicFeed != nil {
+		s.publicFeed.start(ctx, &all)
+	}
 	s.inForce.Store(o)
 	for _, a := range s.plain(o) {
 		all.Go(func() { s.answer(ctx, a, o, nil) })

@@ -51,6 +51,7 @@ type Options struct {
 	// It is nil if the daemon has no API.
 	API    http.Handler
 	Charts *Charts // nil for none
+	Public *Public // nil for none
 	Log    *slog.Logger
 	// Monitor receives the audit trail and the state of the TLS files. If it is nil, they are only logged.
 	Monitor *access.Monitor
@@ -66,6 +67,8 @@ type Site struct {
 	other    chan httpconf.Options      // of capacity one
 	inForce  atomic.Pointer[httpconf.Options]
 	sessions sessions
+
+	publicFeed *feed // nil without Public
 }
 
 // New returns a site; call Run to serve it.
@@ -78,6 +81,9 @@ func New(o Options) *Site {
 	}
 	host, _ := os.Hostname()
 	s := &Site{Options: o, feed: newFeed(o.Source, o.Parts), host: strings.ToLower(host), other: make(chan httpconf.Options, 1)}
+	if o.Public != nil {
+		s.publicFeed = newFeed(nil, o.Public.Parts)
+	}
 	if o.Charts != nil {
 		s.rows = make(chan map[string]trends.Row, 1)
 		s.trends = trends.New(o.Charts.Columns, time.Now())
@@ -127,7 +133,7 @@ func (s *Site) handler(o *httpconf.Options, keys *keys) http.Handler {
 		mux.HandleFunc("POST /session", s.login)
 	}
 
-	var h http.Handler = mux
+	h := s.withPublic(http.FileServerFS(files), mux)
 	if keys != nil {
 		h = keys.identify(h)
 	} else {

@@ -17,12 +17,17 @@ var (
 	errUpgrading = admin.Refuse(http.StatusServiceUnavailable, "the distributor is being replaced: try again in a few seconds")
 )
 
-// handler serves the API on the distributor's socket.
-func (s *site) handler() http.Handler {
+// newMetrics returns all metrics of the distributor.
+func (s *site) newMetrics() prometheus.Gatherer {
 	reg := prometheus.NewRegistry()
 	register(reg, s.reporter, s.lines, s.LogDropped)
 	reg.MustRegister(s.monitor)
-	return s.table().ForSocket(routes.Socket{Metrics: reg, Alive: s.proxy.Ping, Ready: s.ready, Monitor: s.monitor})
+	return reg
+}
+
+// handler serves the API on the distributor's socket.
+func (s *site) handler(metrics prometheus.Gatherer) http.Handler {
+	return s.table().ForSocket(routes.Socket{Metrics: metrics, Alive: s.proxy.Ping, Ready: s.ready, Monitor: s.monitor})
 }
 
 // ready returns why the distributor cannot serve. The state of the pools does not count, because all distributors would share it.

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
@@ -15,7 +17,7 @@ import (
 const pageEvents = 20
 
 // newPage returns the web page. source serves its metrics and probes.
-func (s *site) newPage(source http.Handler) *web.Site {
+func (s *site) newPage(source http.Handler, metrics prometheus.Gatherer) *web.Site {
 	recent := newTraffic(s.proxy)
 	o := web.Options{
 		Kind: "distributor", Version: process.Version(), Default: httpconf.DefaultDistributor, Source: source, Log: s.Log.With("component", "http"),
@@ -29,6 +31,7 @@ func (s *site) newPage(source http.Handler) *web.Site {
 			}},
 		},
 		Charts: recent.charts(),
+		Public: publicPage{s.reporter.status, recent, metrics}.options(),
 		API:    s.table().ForUsers(), Monitor: s.monitor,
 	}
 	if s.member == nil {

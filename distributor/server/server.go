@@ -234,8 +234,9 @@ func (s *site) startServices(since process.Signature) {
 		g.start(s.keepLastWorking)
 	}
 	g.start(s.acme.Run)
-	api := s.handler()
-	s.page = s.newPage(api)
+	metrics := s.newMetrics()
+	api := s.handler(metrics)
+	s.page = s.newPage(api, metrics)
 	if path := own.Distributor.Socket; path != "" {
 		g.all.Go(apisocket.ServeSocket(g.ctx, path, s.Log, api))
 	}

@@ -142,7 +142,7 @@ function showRoutes(routes, traffic, measured) {
 
 function showListeners(list) {
 	return h("section", { "aria-labelledby": "t-listeners", "data-key": "listeners" }, h("h2", { id: "t-listeners" }, "Listeners"), h("div", { class: "card scroll" }, h("table", null, heads(["Listener"], ["Connections since the start"], ["New"]),
-		h("tbody", null, firstRows("listeners", list).map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ", l.protocol && h("code", { class: "soft" }, `${l.protocol} ${l.addresses.join(", ")}`)), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))), moreRows("listeners", list));
+		h("tbody", null, firstRows("listeners", list).map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ", l.protocol && h("code", { class: "soft" }, `${l.protocol} ${(l.addresses ?? []).join(", ")}`)), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))), moreRows("listeners", list));
 }
 
 function showRefused(list) {

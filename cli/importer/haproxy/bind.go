@@ -299,8 +299,7 @@ func (t *translator) requireServerName(rules proxymodel.Rules) proxymodel.Rules 
 	for _, c := range b.certificates {
 		names := namesOf(c.Cert)
 		if names == nil {
-			b.st.Omit("strict-sni is not enforced, as the names in " + c.Cert + " cannot be read on this host")
-			return rules
+			return proxymodel.Close(b.st, errors.New("strict-sni needs the names in "+c.Cert+"; run the import where it can read that file"))
 		}
 		for _, name := range names {
 			v := proxymodel.Value{Text: name}

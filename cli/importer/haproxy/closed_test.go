@@ -161,3 +161,10 @@ func TestCommentsHaveNoSecrets(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestStrictSNIWithoutItsCertificate(t *testing.T) {
+	r := importListen(t, "bind :443 ssl crt /missing.pem strict-sni")
+	if got := r.Outcome(importtest.Request{Port: 443, ServerName: "other.test", Target: "/"}); got != "501" {
+		t.Errorf("got %s\n%s", got, r.Text)
+	}
+}

@@ -44,6 +44,7 @@ func Read(path string) (*proxymodel.Site, error) {
 	for _, p := range t.singleRequest { // only now, so that each frontend has found the pools of earlier ones unchanged
 		p.SingleRequest = true
 	}
+	t.reduceOpenPages()
 	t.settings()
 	t.site.Resolve()
 	t.site.ShareTunnelTimeout()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer/proxymodel"
+	"github.com/drover-lb/drover/internal/conf/httpconf"
 )
 
 // pageAddress is the default address of the distributor's page.
@@ -27,6 +28,20 @@ func (t *translator) page(s state, by *line, path proxymodel.Path) proxymodel.Ru
 	}
 	reading := proxymodel.Test(proxymodel.KeyMethod, "", proxymodel.Value{Text: "GET"}, proxymodel.Value{Text: "HEAD"})
 	return proxymodel.If(reading, proxymodel.Do(a), t.respond(s, nil, proxymodel.Answer{Status: 405}))
+}
+
+// reduceOpenPages makes the routes without a password ask the page for no more than HAProxy shows.
+func (t *translator) reduceOpenPages() {
+	if t.pagePool == "" {
+		return
+	}
+	for _, l := range t.site.Listeners {
+		l.Rules = l.Rules.Map(func(a *proxymodel.Action) {
+			if a.Pool == t.pagePool && a.BasicAuth == nil {
+				a.Request = proxymodel.Apply(a.Request, proxymodel.Header{Op: proxymodel.OpSet, Name: httpconf.PublicField, Value: "1"})
+			}
+		})
+	}
 }
 
 // cosmetic are the settings of the statistics that do not restrict them.

@@ -16,3 +16,15 @@ func TestStatisticsShowNoConditions(t *testing.T) {
 		}
 	}
 }
+
+func TestStatisticsWithoutAPasswordAreReduced(t *testing.T) {
+	for lines, want := range map[string]bool{
+		"stats uri /stats": true,
+		"http-request use-service prometheus-exporter": true,
+		"stats uri /stats\nstats auth ann:secret":      false,
+	} {
+		if r := importListen(t, lines); strings.Contains(r.Text, "Drover-Public") != want {
+			t.Errorf("%s: got\n%s", lines, r.Text)
+		}
+	}
+}
