@@ -67,7 +67,8 @@ func (t *translator) statistics(s state, then step) proxymodel.Rules {
 			To: "/" + proxymodel.Group(1)}
 	}
 	inPage := proxymodel.Test(proxymodel.KeyPath, "", proxymodel.Value{Match: proxymodel.Begins, Text: dir})
-	entry := proxymodel.Action{Settings: proxymodel.Settings{Redirect: &proxymodel.Redirect{Location: proxymodel.URLText(dir), Status: 302}}, By: by.st}
+	redirect := &proxymodel.Redirect{Location: proxymodel.URLText(dir), Status: 302}
+	entry := proxymodel.Action{Settings: proxymodel.Settings{Redirect: redirect}, By: by.st}
 	rules := proxymodel.If(inPage, t.page(s, by, strip), proxymodel.Do(entry))
 	policy, causes := t.statisticsAccess(lines, s)
 	if rules = rules.Require(policy, by.st); causes != nil {

@@ -187,7 +187,7 @@ func (l *leaf) upstream(block *directive, p *proxymodel.Pool) {
 	}
 }
 
-// sessionVariable matches an expanded key that may identify a session, and does not begin with the host or the URL, as that of a cache does.
+// sessionVariable matches an expanded key that may identify a session. That of a cache begins with the host or the URL.
 var sessionVariable = regexp.MustCompile(`^[^$]*\$\{(?:remote_addr\}|arg_|cookie_|http_(?:[^h]|h[^o]))`)
 
 func (l *leaf) hash(d *directive, p *proxymodel.Pool) {
