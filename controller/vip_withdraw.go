@@ -85,6 +85,7 @@ func (s *vips) releaseStandby(ctx context.Context, keys []vipKey) {
 			case directorstatus.VIPWaiting, directorstatus.VIPDown, directorstatus.VIPFailed, directorstatus.VIPHidden:
 				// Whatever has kept it off the interface, it is now a standby.
 				s.setState(v, directorstatus.VIPStandby, nil)
+			default:
 			}
 		}
 	}

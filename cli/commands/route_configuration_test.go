@@ -44,10 +44,10 @@ func TestRouteInACluster(t *testing.T) {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/distribution", func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(gossip.Distribution{Version: "1.2", Content: sharedFile})
+		_ = json.NewEncoder(w).Encode(gossip.Distribution{Version: "1.2", Content: sharedFile})
 	})
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(api.Distributor{Pools: []admin.BalanceStatus{{Name: "app", Servers: []admin.BalanceServerStatus{
+		_ = json.NewEncoder(w).Encode(api.Distributor{Pools: []admin.BalanceStatus{{Name: "app", Servers: []admin.BalanceServerStatus{
 			{Name: "web1", Address: "10.0.0.11:8080", State: "up", Weight: 1}, {Name: "web2", Address: "10.0.0.12:8080", State: "off"}}}}})
 	})
 	nettest.ServeHTTP(t, socket, mux)

@@ -416,7 +416,7 @@ func TestConfirmEndsWithRun(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		go k.Run(ctx, Unobserved{})
+		go func() { _ = k.Run(ctx, Unobserved{}) }()
 		go func() { ended <- k.Confirm(t.Context(), group, election.Version{Epoch: 1}) }()
 		synctest.Wait()
 		stop()

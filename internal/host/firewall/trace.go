@@ -156,6 +156,7 @@ func evaluate(chains []Chain, c *Chain, p *Packet, depth int) action {
 			p.observe(c, r)
 		}
 		switch r.action {
+		case undecided:
 		case accept:
 			return accept
 		case drop:
