@@ -70,7 +70,8 @@ func aCluster() *api.Cluster {
 			{Name: "blue", VIPs: []string{"192.0.2.10"}, Role: "active", Active: "d1", Since: before(90 * time.Second), Epoch: 7, Margin: 0.2871, Why: "elected with 2 of 3 votes", Eligible: true,
 				Lease: 2.24, LeaseWhy: "this node was not scheduled for 810ms, 12s ago", Cost: 2.29,
 				Votes: []api.Vote{{Voter: "d1", For: "d1", Left: 0.3}, {Voter: "d2", For: "d1", Left: 0.2871}, {Voter: "w", Reason: "no response for 3s"}}},
-			{Name: "green", VIPs: []string{"192.0.2.11"}, Role: "standby", Since: before(50 * time.Hour), Epoch: 6, Why: "not this", Reason: "interface eth1 has no carrier",
+			{Name: "green", VIPs: []string{"192.0.2.11"}, Role: "standby", Since: before(50 * time.Hour), VacantSince: before(50 * time.Hour),
+				Epoch: 6, Why: "not this", Reason: "interface eth1 has no carrier",
 				Votes: []api.Vote{{Voter: "d1", Reason: "would grant"}}},
 		},
 		Members: []api.Member{
