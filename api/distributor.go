@@ -118,6 +118,11 @@ type RetryOrders struct {
 	Force bool   `json:"force,omitempty" doc:"Order even if the ACME server has asked to wait. With a name, also replace a valid certificate."`
 }
 
+// ReplacedAccounts is the response to POST /v1/certificates/account.
+type ReplacedAccounts struct {
+	Directories []string `json:"directories" doc:"The ACME servers at which the distributor has a new account."`
+}
+
 // Retried is the response to [RetryOrders].
 type Retried struct {
 	Names   []string `json:"names"`

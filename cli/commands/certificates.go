@@ -21,13 +21,16 @@ import (
 func certificatesCommand() *cli.Command {
 	return &cli.Command{
 		Name: "certificates", Usage: "show the distributor's certificates, or repeat failed orders",
-		UsageText: "drover certificates [-o FORMAT] [--socket PATH]\ndrover certificates --retry [--force] [--socket PATH] [NAME]",
+		UsageText: "drover certificates [-o FORMAT] [--socket PATH]\ndrover certificates --retry [--force] [--socket PATH] [NAME]\n" +
+			"drover certificates --new-account [--socket PATH]",
 		Description: "Lists the certificates of the distributor on this host, and the state of its ACME orders. --retry repeats the " +
 			"failed order of NAME, or all failed orders, without waiting for the next attempt. In a cluster, it affects all distributors. " +
-			"--retry --force NAME also replaces a valid certificate and its key, such as after a leak.",
+			"--retry --force NAME also replaces a valid certificate and its key, such as after a leak. --new-account deactivates " +
+			"the ACME accounts for good, and registers new ones for all distributors; certificates stay.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "retry", Usage: "repeat failed orders now"},
 			&cli.BoolFlag{Name: "force", Usage: "with --retry, even if the ACME server has asked to wait, or NAME has a valid certificate"},
+			&cli.BoolFlag{Name: "new-account", Usage: "replace the ACME accounts, such as after a leak"},
 			&cli.StringFlag{Name: "socket", Value: distconf.DefaultSocket, Usage: "connect to the distributor at `PATH`"},
 			output.OutputFlag,
 		},
@@ -40,10 +43,14 @@ func certificatesAction(ctx context.Context, c *cli.Context, _ *api.Client) erro
 	switch {
 	case err != nil:
 		return cli.Exit(err, 2)
+	case c.Bool("retry") && c.Bool("new-account"):
+		return cmdline.UsageErrorf(c, "run --new-account first, and then --retry")
 	case c.Bool("retry"):
 		return retryOrders(ctx, c, d)
 	case c.Args().Present() || c.Bool("force"):
 		return cmdline.UsageErrorf(c, "NAME and --force require --retry")
+	case c.Bool("new-account"):
+		return replaceAccounts(ctx, c, d)
 	}
 	list, err := api.GetCertificates.Call(ctx, d)
 	if err != nil {
@@ -105,6 +112,25 @@ func retryOrders(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	if len(out.Waiting) > 0 {
 		return errors.New(strings.Join(out.Waiting, "; ") + " (--force ignores it)")
+	}
+	return err
+}
+
+func replaceAccounts(ctx context.Context, c *cli.Context, d *api.Client) error {
+	out, err := api.ReplaceAccounts.Call(ctx, d)
+	if err != nil {
+		return err
+	}
+	report := newChangeReport("")
+	for _, directory := range out.Directories {
+		report.add("replaced the account at %s", directory)
+	}
+	done, err := output.PrintAs(c.App.Writer, c.String("output"), struct {
+		changeReport
+		*api.ReplacedAccounts
+	}{report, out})
+	if !done {
+		_, err = fmt.Fprintf(c.App.Writer, "replaced the account at %s\n", strings.Join(out.Directories, ", "))
 	}
 	return err
 }

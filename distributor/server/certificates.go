@@ -86,3 +86,20 @@ func (s *site) retryOrders(_ context.Context, q api.RetryOrders) (*api.Retried, 
 	}
 	return &out, nil
 }
+
+// accountTimeout limits all requests of replaceAccounts.
+const accountTimeout = time.Minute
+
+// replaceAccounts replaces the ACME accounts. It continues if the caller leaves, so that no account remains half replaced.
+func (s *site) replaceAccounts(ctx context.Context) (*api.ReplacedAccounts, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountTimeout)
+	defer cancel()
+	directories, err := s.acme.ReplaceAccounts(ctx)
+	switch {
+	case err != nil:
+		return nil, admin.Refuse(http.StatusBadGateway, "%v", err)
+	case len(directories) == 0:
+		return nil, admin.Refuse(http.StatusNotFound, "this distributor orders no certificates with ACME")
+	}
+	return &api.ReplacedAccounts{Directories: directories}, nil
+}

@@ -33,6 +33,9 @@ func (s *site) table() routes.Table {
 		Roles: routes.Admins, Handler: routes.WithBody(api.RetryCertificates, s.retryOrders),
 		Doc: "Repeat failed ACME orders now",
 	}, {
+		Roles: routes.Admins, Handler: routes.WithoutBody(api.ReplaceAccounts, s.replaceAccounts),
+		Doc: "Deactivate the ACME accounts, and register new ones",
+	}, {
 		Roles:   routes.Viewers.With(access.Deployer),
 		Handler: routes.WithoutBody(api.GetDrains, s.visibleDrains),
 		Doc:     "List the drains of a standalone distributor\nA deployer only sees those in its own pools.",
