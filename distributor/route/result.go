@@ -38,11 +38,16 @@ func (r *Request) AppendLocation(dst []byte, to *distconf.Redirect) ([]byte, boo
 	}
 	dst = r.appendParts(dst, to.Location)
 	if to.Regexps != nil {
-		for len(dst) > begin+1 && dst[begin] == '/' && dst[begin+1] == '/' { // the next segment would be interpreted as another host
-			dst = append(dst[:begin], dst[begin+1:]...)
+		for beginsWithHost(dst[begin:]) {
+			dst = append(dst[:begin+1], dst[begin+2:]...)
 		}
 	}
 	return dst, true
+}
+
+// beginsWithHost reports whether a browser would take the first segment of a path for another host. It reads a backslash as a slash.
+func beginsWithHost(path []byte) bool {
+	return bytes.HasPrefix(path, []byte("//")) || bytes.HasPrefix(path, []byte(`/\`))
 }
 
 // AppendPart appends a text or an attribute of the request to dst. Call Match first. It omits parts that this package does not know.

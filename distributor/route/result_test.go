@@ -82,6 +82,10 @@ func TestLocation(t *testing.T) {
 		{"https://{host}{path}", "GET /a", ""},
 		{"/new{path}{query}", "GET /x?", "/new/x"},
 		{"/new{path}", "OPTIONS *", "/new/"},
+		{"/login?next={path}{query}", "GET /a%20b?c=d", "/login?next=/a%20b?c=d"},
+		{"/login?next={path}&role=guest", "GET /a&role=admin+x", "/login?next=/a%26role=admin%2Bx&role=guest"},
+		{"/login?next={path}{query}", "GET /a?b=%26&next=//other", "/login?next=/a?b=%2526%26next=//other"},
+		{"/new{query}&from={path}", "GET /a&b?c=d&e", "/new?c=d&e&from=/a%26b"},
 	} {
 		tab := table(t, "  - {redirect: '"+tc.to+"'}\n")
 		r := get(tc.request)

@@ -3,6 +3,7 @@ package route
 import (
 	"bytes"
 	"regexp"
+	"strings"
 
 	"github.com/drover-lb/drover/internal/conf/distconf"
 )
@@ -98,7 +99,12 @@ func (r *Request) capture(expressions []*regexp.Regexp) bool {
 
 // appendParts appends a path or a URL. Capture groups in its path keep the bytes that the client has sent.
 func (r *Request) appendParts(dst []byte, parts []distconf.Part) []byte {
+	begin := len(dst)
 	for i := range parts {
+		if parts[i].Of != distconf.OfText && bytes.IndexByte(dst[begin:], '?') >= 0 {
+			dst = r.appendToQuery(dst, parts[i])
+			continue
+		}
 		if parts[i].Of != distconf.OfGroup {
 			dst = r.AppendPart(dst, &parts[i])
 			continue
@@ -111,6 +117,26 @@ func (r *Request) appendParts(dst []byte, parts []distconf.Part) []byte {
 			}
 		}
 		dst = append(dst, raw...)
+	}
+	return dst
+}
+
+// appendToQuery appends a part of the request to the value of a query parameter, where it can neither end that value nor add another.
+func (r *Request) appendToQuery(dst []byte, p distconf.Part) []byte {
+	if p.Of == distconf.OfGroup || p.Of == distconf.OfQueryGroup {
+		return r.appendGroup(dst, &p)
+	}
+	// The escapes of a path remain. Those of a query must survive the decoding of the value, or %26 would become a separator.
+	separators := "&+;#"
+	if p.Of == distconf.OfQuery {
+		separators += "%"
+	}
+	for _, c := range r.AppendPart(nil, &p) {
+		if strings.IndexByte(separators, c) < 0 {
+			dst = append(dst, c)
+			continue
+		}
+		dst = appendEscaped(dst, c)
 	}
 	return dst
 }
@@ -179,23 +205,28 @@ func (r *Request) appendGroup(dst []byte, p *distconf.Part) []byte {
 	if c.groups[2*n] < 0 {
 		return dst // an optional group without a match
 	}
-	return escape(dst, c.path[c.groups[2*n]:c.groups[2*n+1]], p.Of == distconf.OfQueryGroup)
+	return escape(dst, c.path[c.groups[2*n]:c.groups[2*n+1]])
 }
 
-// escape percent-encodes all characters with a special meaning in a path, or in the value of a query parameter.
-func escape(dst, text []byte, query bool) []byte {
-	const digits = "0123456789ABCDEF"
+const plainInValue = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~/:@!$'()*,"
+
+// escape percent-encodes all characters with a special meaning in the value of a query parameter.
+func escape(dst, text []byte) []byte {
 	for _, c := range text {
 		if c == encodedSlash {
 			c = '/'
-		} else if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || bytes.IndexByte([]byte("-._~/:@!$'()*,"), c) >= 0 ||
-			!query && bytes.IndexByte([]byte("&+="), c) >= 0 {
+		} else if strings.IndexByte(plainInValue, c) >= 0 {
 			dst = append(dst, c)
 			continue
 		}
-		dst = append(dst, '%', digits[c>>4], digits[c&15])
+		dst = appendEscaped(dst, c)
 	}
 	return dst
+}
+
+func appendEscaped(dst []byte, c byte) []byte {
+	const digits = "0123456789ABCDEF"
+	return append(dst, '%', digits[c>>4], digits[c&15])
 }
 
 // cutPrefix removes a prefix of whole segments from a path that may be percent-encoded, as for conditions.
