@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/conf"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // invalidFiles reports the first error in each file.
@@ -25,7 +26,7 @@ func invalidFiles(f *Facts) (out []Finding) {
 			}
 		}
 		out = append(out, Finding{What: what, Breaks: d.Program() + " does not start with this file, or ignores it while running, and the doctor does not check this role",
-			Command: "${EDITOR:-vi} " + quote(d.File) + "; " + d.Program() + " --check"})
+			Command: "${EDITOR:-vi} " + quoting.Shell(d.File) + "; " + d.Program() + " --check"})
 	}
 	return out
 }
@@ -69,7 +70,7 @@ func unlistedCommands(f *Facts) []Finding {
 	users := cmp.Or(strings.Join(f.Director.Director.ScriptUsers.List(), " or "), "root")
 	x := Finding{ID: scriptUsersID, What: d.File + " has scripts: true without script_commands",
 		Breaks:  "anyone with the cluster key or permission to change the specification can run any program as " + users + " on this director",
-		Command: "${EDITOR:-vi} " + quote(d.File) + "  # below director:, add the list that drover doctor prints on this host"}
+		Command: "${EDITOR:-vi} " + quoting.Shell(d.File) + "  # below director:, add the list that drover doctor prints on this host"}
 	if !f.Director.Unknown {
 		x.Private = f.Director.Spec.Commands().Format()
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/host/firewall"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // droppedICMP finds VIPs for which the firewall drops the errors of path MTU discovery. Connection tracking does not know the connections
@@ -41,7 +42,7 @@ func droppedICMP(f *Facts) (out []Finding) {
 func acceptTooBig(c *firewall.Chain, p *firewall.Packet) string {
 	name, kind := strings.Replace(p.Protocol, firewall.ICMP6, "icmpv6", 1), firewall.TooBigType(p.Protocol)
 	if c.Tool == "nft" {
-		return fmt.Sprintf("nft insert rule %s %s %s %s type %s accept", c.Family, quote(c.Table), quote(c.Name), name, kind)
+		return fmt.Sprintf("nft insert rule %s %s %s %s type %s accept", c.Family, quoting.Shell(c.Table), quoting.Shell(c.Name), name, kind)
 	}
-	return fmt.Sprintf("%s -t %s -I %s -p %s --%[4]s-type %s -j ACCEPT", c.Tool, c.Table, quote(c.Name), name, kind)
+	return fmt.Sprintf("%s -t %s -I %s -p %s --%[4]s-type %s -j ACCEPT", c.Tool, c.Table, quoting.Shell(c.Name), name, kind)
 }

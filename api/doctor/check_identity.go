@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	gossip "github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // misnamedVoter finds a node without a vote because its name differs from the voter list.
@@ -23,7 +24,8 @@ func misnamedVoter(f *Facts) []Finding {
 	if text == "" {
 		return nil
 	}
-	return []Finding{{What: text, Breaks: "the cluster lacks its vote, and without a majority no director serves the virtual IPs", Command: "${EDITOR:-vi} " + quote(f.clusterFile()) + "  # cluster: {name: ...}"}}
+	return []Finding{{What: text, Breaks: "the cluster lacks its vote, and without a majority no director serves the virtual IPs",
+		Command: "${EDITOR:-vi} " + quoting.Shell(f.clusterFile()) + "  # cluster: {name: ...}"}}
 }
 
 // missingClusterAddress checks that an interface has the address of this node in the cluster. DHCP may have changed it.
@@ -45,7 +47,9 @@ func missingClusterAddress(f *Facts) []Finding {
 		}
 	}
 	return []Finding{{What: fmt.Sprintf("no interface has %s, the address of this node in the cluster; this host has %s", own, strings.Join(have, ", ")),
-		Breaks: "its daemons wait for the address, and other nodes cannot reach them", Command: "${EDITOR:-vi} " + quote(f.clusterFile()) + "  # cluster: address; and voters in the files of all nodes if this one votes"}}
+		Breaks: "its daemons wait for the address, and other nodes cannot reach them",
+		Command: "${EDITOR:-vi} " + quoting.Shell(f.clusterFile()) +
+			"  # cluster: address; and voters in the files of all nodes if this one votes"}}
 }
 
 // readKeys tests whether the reachable voters accept the key of this node.
@@ -93,7 +97,8 @@ func rejectedKey(f *Facts) []Finding {
 		return nil
 	}
 	return []Finding{{What: fmt.Sprintf("%s does not acknowledge messages encrypted with %s: the key differs, or the label, or a firewall drops UDP port %d", strings.Join(deaf, ", "), c.KeyFile, c.Address.Port()),
-		Breaks: "this node is not in the cluster of those voters", Command: "sha256sum " + quote(c.KeyFile) + "  # must be the same on all nodes; copy the file from another one, and restart the daemon"}}
+		Breaks: "this node is not in the cluster of those voters", Command: "sha256sum " + quoting.Shell(c.KeyFile) +
+			"  # must be the same on all nodes; copy the file from another one, and restart the daemon"}}
 }
 
 // wideNetmasks finds addresses on the loopback interface with the netmask of another interface's subnet. The kernel treats that whole

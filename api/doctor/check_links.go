@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // use is the purpose of an interface.
@@ -62,11 +63,14 @@ func unusableInterfaces(f *Facts) (out []Finding) {
 					have = append(have, l.Name)
 				}
 			}
-			out = append(out, Finding{What: fmt.Sprintf("there is no interface %s, only %s", name, strings.Join(have, ", ")), Breaks: u.harm, Command: "${EDITOR:-vi} " + quote(f.daemon(u.by).File)})
+			out = append(out, Finding{What: fmt.Sprintf("there is no interface %s, only %s", name, strings.Join(have, ", ")), Breaks: u.harm,
+				Command: "${EDITOR:-vi} " + quoting.Shell(f.daemon(u.by).File)})
 		case !l.Up:
-			out = append(out, Finding{What: fmt.Sprintf("%s is down", name), Breaks: u.harm, Command: "ip link set dev " + quote(name) + " up"})
+			out = append(out, Finding{What: fmt.Sprintf("%s is down", name), Breaks: u.harm,
+				Command: "ip link set dev " + quoting.Shell(name) + " up"})
 		case !l.Carrier:
-			out = append(out, Finding{What: fmt.Sprintf("%s has no carrier (check the cable and the switch port)", name), Breaks: u.harm, Command: "ethtool " + quote(name) + "  # shows the state of the link"})
+			out = append(out, Finding{What: fmt.Sprintf("%s has no carrier (check the cable and the switch port)", name), Breaks: u.harm,
+				Command: "ethtool " + quoting.Shell(name) + "  # shows the state of the link"})
 		}
 	}
 	return out
@@ -81,7 +85,7 @@ func disabledARP(f *Facts) (out []Finding) {
 		}
 		reported = append(reported, l.Name)
 		out = append(out, Finding{What: fmt.Sprintf("ARP is disabled on interface %s", l.Name), Breaks: fmt.Sprintf("this director does not answer for %s, and cannot find real servers there", v.prefix.Addr()),
-			Command: "ip link set dev " + quote(l.Name) + " arp on"})
+			Command: "ip link set dev " + quoting.Shell(l.Name) + " arp on"})
 	}
 	return out
 }
@@ -146,9 +150,10 @@ func misplacedVIPs(f *Facts) (out []Finding) {
 			case a != v.prefix.Addr():
 			case f.neededForAccess(l, p):
 				out = append(out, Finding{What: fmt.Sprintf("virtual IP %s is the address of this host on %s", a, l.Name), Breaks: "a virtual IP must be an address that no host uses",
-					Command: "${EDITOR:-vi} " + quote(f.vipFile()) + "  # remove it from vips"})
+					Command: "${EDITOR:-vi} " + quoting.Shell(f.vipFile()) + "  # remove it from vips"})
 			default:
-				out = append(out, Finding{What: fmt.Sprintf("%s is on interface %s", p.Addr(), l.Name), Breaks: breaks, Command: fmt.Sprintf("ip address del %s dev %s", p, quote(l.Name))})
+				out = append(out, Finding{What: fmt.Sprintf("%s is on interface %s", p.Addr(), l.Name), Breaks: breaks,
+					Command: fmt.Sprintf("ip address del %s dev %s", p, quoting.Shell(l.Name))})
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // indirectServers finds real servers behind a router, which cannot forward packets for a VIP to them.
@@ -21,13 +22,13 @@ func indirectServers(f *Facts) (out []Finding) {
 		switch {
 		case s.None:
 			out = append(out, Finding{What: fmt.Sprintf("there is no route to real server %s", s.Addr), Breaks: fmt.Sprintf("it gets no connections of service %q", s.Service),
-				Command: fmt.Sprintf("ip route add %s dev %s", s.Addr, quote(f.Director.Director.Interface))})
+				Command: fmt.Sprintf("ip route add %s dev %s", s.Addr, quoting.Shell(f.Director.Director.Interface))})
 		case s.Gateway.IsValid() && s.Route.IsSingleIP():
 			out = append(out, Finding{What: fmt.Sprintf("real server %s is reached through the router %s", s.Addr, s.Gateway), Breaks: fmt.Sprintf("direct routing only reaches neighbours, so it gets no connections of service %q", s.Service),
 				Command: fmt.Sprintf("ip route del %s %s", s.Route, via(s.Addr, s.Gateway))})
 		case s.Gateway.IsValid():
 			out = append(out, Finding{What: fmt.Sprintf("real server %s is behind the router %s", s.Addr, s.Gateway), Breaks: fmt.Sprintf("direct routing only reaches neighbours, so it gets no connections of service %q", s.Service),
-				Command: fmt.Sprintf("drover server edit --ipip %s %s  # if it supports tunnels", quote(s.Service), s.Addr)})
+				Command: fmt.Sprintf("drover server edit --ipip %s %s  # if it supports tunnels", quoting.Shell(s.Service), s.Addr)})
 		}
 	}
 	return out
@@ -86,7 +87,7 @@ func slowVoters(f *Facts) (out []Finding) {
 			out = append(out, Finding{
 				What:    fmt.Sprintf("voter %s responds after %s, but leases last only %s", n.Name, n.RTT.Round(time.Millisecond), base),
 				Breaks:  "the virtual IPs move or become unavailable whenever a datagram is late",
-				Command: "${EDITOR:-vi} " + quote(f.clusterFile()) + "  # cluster: {lease: " + lease + "}, on all nodes"})
+				Command: "${EDITOR:-vi} " + quoting.Shell(f.clusterFile()) + "  # cluster: {lease: " + lease + "}, on all nodes"})
 		}
 	}
 	return out
@@ -125,7 +126,7 @@ func lostLargePackets(f *Facts) (out []Finding) {
 		host, command := n.Address.Addr().String(), fmt.Sprintf("ip link  # its interface and switch port need MTU %d", p.Sent)
 		if !slices.ContainsFunc(f.Nodes, func(o Node) bool { return o.Ping != nil && o.Ping.Link == p.Link && o.Ping.Largest >= p.Sent }) {
 			reported[p.Link] = true
-			host, command = "", fmt.Sprintf("ip link set dev %s mtu %d", quote(p.Link), p.Largest)
+			host, command = "", fmt.Sprintf("ip link set dev %s mtu %d", quoting.Shell(p.Link), p.Largest)
 			if p.Largest < 1500 { // less than Ethernet carries
 				command += "  # only if the whole network has that MTU; otherwise raise the MTU of the switch port"
 			}
@@ -170,7 +171,7 @@ func memberWithoutVIP(f *Facts) []Finding {
 		return nil
 	}
 	return []Finding{{What: fmt.Sprintf("this member of pool %s has no virtual IP", f.RealServer.Pool), Breaks: "directors send it no connections", Host: f.aDirector(),
-		Command: "drover explain " + quote(f.RealServer.Cluster.Name) + "  # shows why"}}
+		Command: "drover explain " + quoting.Shell(f.RealServer.Cluster.Name) + "  # shows why"}}
 }
 
 func unansweredVIPs(f *Facts) (out []Finding) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/program"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Missing is a program or file that is named in the configuration but cannot be used.
@@ -110,7 +111,8 @@ func missingPrograms(f *Facts) (out []Finding) {
 		if d := f.daemon(m.By); d != nil {
 			file = d.File
 		}
-		out = append(out, Finding{What: fmt.Sprintf("%s, named in %s, cannot be used: %s", m.Path, file, m.Why), Breaks: m.Use, Command: "ls -l " + quote(m.Path) + "  # or choose another one in " + file})
+		out = append(out, Finding{What: fmt.Sprintf("%s, named in %s, cannot be used: %s", m.Path, file, m.Why), Breaks: m.Use,
+			Command: "ls -l " + quoting.Shell(m.Path) + "  # or choose another one in " + file})
 	}
 	return append(out, f.denied...)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/bgpconf"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Speaker is the status of drover-speaker.
@@ -99,7 +100,8 @@ func missingSessions(f *Facts) (out []Finding) {
 		}
 		if len(f.Speakers) > 0 && (p.State != admin.Established || p.Unstable) {
 			x.What += fmt.Sprintf("; %s on this host may have a session with it as well, and BGP allows only one between two addresses", strings.Join(f.Speakers, " and "))
-			x.Command = "${EDITOR:-vi} " + quote(f.daemon(Director).File) + "  # bgp: peers: " + p.Address.String() + ": local_address: another address of this host; or vips: announce: none"
+			x.Command = "${EDITOR:-vi} " + quoting.Shell(f.daemon(Director).File) + "  # bgp: peers: " + p.Address.String() +
+				": local_address: another address of this host; or vips: announce: none"
 		}
 		out = append(out, x)
 	}
@@ -109,7 +111,7 @@ func missingSessions(f *Facts) (out []Finding) {
 // routerFix returns a command that fixes a session, or shows the operator what to change.
 func (f *Facts) routerFix(p *Session) string {
 	edit := func(what string) string {
-		return "${EDITOR:-vi} " + quote(f.daemon(Director).File) + "  # bgp: " + what
+		return "${EDITOR:-vi} " + quoting.Shell(f.daemon(Director).File) + "  # bgp: " + what
 	}
 	peer := "peers: " + p.Address.String() + ": "
 	side := f.page("../examples/routers/README.md") + "  # the router's side: "
@@ -131,13 +133,14 @@ func (f *Facts) routerFix(p *Session) string {
 		if link == nil {
 			return "tracepath -n " + p.Address.String() + "  # shows the largest packet that gets there"
 		}
-		return fmt.Sprintf("ping -M do -c 3 -s %d %s  # without a reply: ip link set dev %s mtu 1500", link.MTU-28, p.Address, quote(link.Name))
+		return fmt.Sprintf("ping -M do -c 3 -s %d %s  # without a reply: ip link set dev %s mtu 1500", link.MTU-28, p.Address,
+			quoting.Shell(link.Name))
 	case bgpconf.CauseLimit:
 		return "less " + side + "raise its prefix limit for this neighbor"
 	case bgpconf.CauseNeighbor:
 		return "less " + side + "this host must be a neighbor there"
 	case bgpconf.CauseBFD:
-		return "less " + side + "bfd; or " + peer + "bfd: false in " + quote(f.daemon(Director).File)
+		return "less " + side + "bfd; or " + peer + "bfd: false in " + quoting.Shell(f.daemon(Director).File)
 	case bgpconf.CauseBFDTaken:
 		return edit(peer + "bfd: false; or vips: announce: none. 'ss -ulpn sport = 3784' shows the program")
 	case bgpconf.CauseRoutes:
@@ -195,9 +198,9 @@ func directorsAsServers(f *Facts) (out []Finding) {
 			if name == "" {
 				continue
 			}
-			command := fmt.Sprintf("drover server delete %s %s", quote(s.Name), r.Addr)
+			command := fmt.Sprintf("drover server delete %s %s", quoting.Shell(s.Name), r.Addr)
 			if !f.Director.Replicated {
-				command = "${EDITOR:-vi} " + quote(f.daemon(Director).File) + "  # remove it from real_servers"
+				command = "${EDITOR:-vi} " + quoting.Shell(f.daemon(Director).File) + "  # remove it from real_servers"
 			}
 			out = append(out, Finding{What: fmt.Sprintf("real server %s of service %q is a director, %s", r.Addr, s.Name, name), Breaks: "it balances packets from other directors again, and connections break",
 				Command: command})

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/firewall"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -77,7 +78,7 @@ func (f *Facts) acceptTunnel(c *firewall.Chain, p *firewall.Packet) string {
 			family, p.From, what)
 	case c.Tool == "nft":
 		return fmt.Sprintf("nft insert rule %s %s %s %s saddr %s meta l4proto %s%s accept",
-			c.Family, quote(c.Table), quote(c.Name), p.Family(), p.From, p.Protocol, port(" th dport %d"))
+			c.Family, quoting.Shell(c.Table), quoting.Shell(c.Name), p.Family(), p.From, p.Protocol, port(" th dport %d"))
 	}
 	return fmt.Sprintf("%s -t %s -I %s -p %s -s %s%s -j ACCEPT", c.Tool, c.Table, c.Name, p.Protocol, p.From, port(" --dport %d"))
 }
@@ -89,7 +90,7 @@ func (f *Facts) acceptDecapsulated(c *firewall.Chain, vip netip.Addr) string {
 		return "sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf && firewall-cmd --reload"
 	case c.Tool == "nft":
 		return fmt.Sprintf(`nft insert rule %s %s %s iifname '"%s*"' accept`,
-			c.Family, quote(c.Table), quote(c.Name), agentconf.TunnelDevicePrefix)
+			c.Family, quoting.Shell(c.Table), quoting.Shell(c.Name), agentconf.TunnelDevicePrefix)
 	}
 	return fmt.Sprintf("%s -t %s -I %s -i %s+ -d %s -j ACCEPT", c.Tool, c.Table, c.Name, agentconf.TunnelDevicePrefix, vip)
 }
@@ -113,14 +114,14 @@ func narrowTunnels(f *Facts) (out []Finding) {
 			x.Breaks = "large datagrams may be lost, because the agent can only lower the MSS of TCP"
 		}
 		if d := f.daemon(RealServer); t.Role == RealServer {
-			x.Command = fmt.Sprintf("${EDITOR:-vi} %s  # tunnel: {mtu: %d}", quote(d.File), p.Largest)
+			x.Command = fmt.Sprintf("${EDITOR:-vi} %s  # tunnel: {mtu: %d}", quoting.Shell(d.File), p.Largest)
 		} else {
 			route := []string{"ip route replace", t.To.String()}
 			if t.Gateway.IsValid() {
 				route = append(route, via(t.To, t.Gateway))
 			}
 			x.Command = fmt.Sprintf("%s dev %s mtu %d  # and in the file of its agent, unless it is in a pool: tunnel: {mtu: %[3]d}",
-				strings.Join(route, " "), quote(p.Link), p.Largest)
+				strings.Join(route, " "), quoting.Shell(p.Link), p.Largest)
 		}
 		out = append(out, x)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 )
 
 // Role is a role of a host in a cluster. A host can have several.
@@ -108,14 +107,6 @@ func (k *Kind) find(f *Facts) []Finding {
 		}
 	}
 	return found
-}
-
-// quote quotes s for a shell.
-func quote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // Examination is the result of drover doctor on one host.

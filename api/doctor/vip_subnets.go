@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // vipsOutsideSubnets finds VIPs whose subnet is on another interface, and returns one finding for each pair of interfaces. Linux responds
@@ -39,7 +40,7 @@ func (f *Facts) interfaceFix(vip netip.Prefix, link string) string {
 		file = d.File
 	}
 	return fmt.Sprintf("${EDITOR:-vi} %s  # director: {interface: %s}; or for this VIP only, in vips: {address: %q, interface: %[2]s}",
-		quote(file), link, vip)
+		quoting.Shell(file), link, vip)
 }
 
 // linkSubnet is a subnet of an interface.

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/distconf"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Pools returns the pools of a cluster's distributors in the form of services, without counters. drained has the names of the drained
@@ -45,7 +46,7 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 	m := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == server && m.Agent != nil })
 	switch {
 	case slices.Contains(drained, server):
-		why := []api.Reason{{Source: "specification", Text: "it is drained", Change: "drover server undrain " + server}}
+		why := []api.Reason{{Source: "specification", Text: "it is drained", Change: "drover server undrain " + quoting.Shell(server)}}
 		if n, sessions := remainingWork(members, []string{server}); n > 0 || !sessions.IsZero() {
 			return admin.Draining, why
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // drainedInPool is the state of a real server with weight 0 in a pool.
@@ -163,7 +164,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	}
 	p := problem.Details{Pool: name, Node: node, Fix: restoreServers(name)}
 	if len(down) > 0 || worst.Down > 0 {
-		p.Fix = "make the real servers pass their checks; drover explain " + name + " shows why they fail"
+		p.Fix = "make the real servers pass their checks; drover explain " + quoting.Shell(name) + " shows why they fail"
 	}
 	names := slices.Sorted(maps.Keys(down))
 	if len(down) > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Site is everything that a director knows about its site.
@@ -111,14 +112,15 @@ func Sentence(p *problem.Problem) string {
 
 // restoreServers is the fix for a service or a pool whose real servers are out of service for any reason.
 func restoreServers(name string) string {
-	return "restore its real servers; drover explain " + name + " shows why they are out"
+	return "restore its real servers; drover explain " + quoting.Shell(name) + " shows why they are out"
 }
 
 // FixOf returns what to do about a problem; "" if that is unknown. It completes the fixes that only say where to look, or are missing.
 func FixOf(p *problem.Problem) string {
 	switch vague := p.Fix == "" || p.Fix == api.SeeChecks; {
 	case vague && p.Is(problem.PoolImpaired) && p.Server != "":
-		return fmt.Sprintf("repair %s (see drover explain %s), or run drover server drain %[1]s", p.Server, p.Pool)
+		return fmt.Sprintf("repair %s (see drover explain %s), or run drover server drain %s", p.Server, quoting.Shell(p.Pool),
+			quoting.Shell(p.Server))
 	case vague && p.Is(problem.ServerDown):
 		return fmt.Sprintf("repair %s (see drover checks), or run drover server drain %[1]s", p.Server)
 	case p.Fix != "":

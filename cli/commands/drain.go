@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -221,7 +222,8 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, q *admin.Dra
 	}
 	state := cmp.Or(unavailable, errors.New(cmp.Or(last, "no progress is reported")))
 	if q.End {
-		return fmt.Errorf("not in service after %s: %w; drover explain %s shows why", waited, state, q.Server)
+		return fmt.Errorf("not in service after %s: %w; drover explain %s shows why", waited, state, quoting.Shell(q.Server))
 	}
-	return fmt.Errorf("not drained after %s: %w; the drain continues, and drover explain %s shows its progress", waited, state, q.Server)
+	return fmt.Errorf("not drained after %s: %w; the drain continues, and drover explain %s shows its progress", waited, state,
+		quoting.Shell(q.Server))
 }

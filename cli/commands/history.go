@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -36,11 +35,13 @@ func historyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		if err != nil {
 			return err
 		}
+		if err := output.ProtectSecretsOf(c.App.Writer, e.Content); err != nil {
+			return err
+		}
 		if done, err := output.PrintAs(c.App.Writer, c.String("output"), e); done {
 			return err
 		}
-		_, err = io.WriteString(c.App.Writer, e.Content)
-		return err
+		return output.WriteDocument(c.App.Writer, []byte(e.Content))
 	}
 	route, source := forSource(c, api.GetHistory, api.GetSourceHistory)
 	list, err := route.Call(ctx, d, source)

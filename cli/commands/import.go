@@ -12,8 +12,10 @@ import (
 	"github.com/drover-lb/drover/cli/importer/ipvsadm"
 	"github.com/drover-lb/drover/cli/importer/keepalived"
 	"github.com/drover-lb/drover/cli/importer/ldirectord"
+	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -131,7 +133,7 @@ func wrongImporter(path, name string) error {
 		return nil
 	}
 	if right := importer.Detect(source.Lines); right != "" && right != name {
-		return fmt.Errorf("%s is not for %s: use drover import %s %s", path, name, right, path)
+		return fmt.Errorf("%s is not for %s: use drover import %s %s", path, name, right, quoting.ShellPath(path))
 	}
 	return nil
 }
@@ -185,8 +187,21 @@ func writeImport(c *cli.Context, r *importer.Result, source string) error {
 	if len(made.Spec.VIPs)+len(made.Spec.Services) == 0 {
 		return cli.Exit(fmt.Errorf("nothing of %s could be translated: see above", source), 2)
 	}
-	if _, err = c.App.Writer.Write(text); err != nil {
+	if err := writeImported(c, text, strings.Join(r.Director, "\n")); err != nil {
 		return err
 	}
 	return enforceStrict(c, report, 0)
+}
+
+// writeImported prints an imported configuration. settings is the YAML in its comments. Other comments quote the source, so the result is
+// also protected if the source is.
+func writeImported(c *cli.Context, text []byte, settings string) error {
+	err := output.ProtectSecretsOf(c.App.Writer, string(text), settings)
+	if source, _ := os.Stat(c.Args().First()); source != nil && !output.ReadableByAll(source) {
+		err = output.Protect(c.App.Writer)
+	}
+	if err != nil {
+		return err
+	}
+	return output.WriteDocument(c.App.Writer, text)
 }

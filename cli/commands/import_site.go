@@ -78,7 +78,7 @@ func writeSite(c *cli.Context, s *proxymodel.Site, err error) error {
 	}
 	fmt.Fprintf(c.App.ErrWriter, "%s, %s, %s; %s%s\n", phrase.Plural(len(made.Listeners), "listener"),
 		phrase.Plural(len(made.Pools), "pool"), phrase.Plural(len(made.Routes), "route"), countOutcomes(s.Report()), closed)
-	if _, err = c.App.Writer.Write(text); err != nil {
+	if err := writeImported(c, text, ""); err != nil {
 		return err
 	}
 	return enforceStrict(c, s.Report(), len(s.Closures))

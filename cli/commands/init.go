@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/keyring"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 func initCommand() *cli.Command {
@@ -215,7 +216,7 @@ func explainHosts(w io.Writer, dir string, c *initfiles.Cluster, hosts []initfil
 	}
 	fmt.Fprintf(w, "\nInstall the package on each host, then copy the files and start the daemons as root:\n\n")
 	for _, h := range hosts {
-		explainHost(w, h, filepath.Join(dir, h.Dir, "*"))
+		explainHost(w, h, allFiles(dir, h))
 	}
 	first := commandPrefix(c.Directors[0].Address)
 	what := "services"
@@ -237,13 +238,27 @@ func commandPrefix(a netip.Addr) string {
 	return fmt.Sprintf("ssh root@%s ", a)
 }
 
-// copyCommand returns the command that copies files to /etc/drover on a host.
+// commandOn returns a command line that runs a command on a host. The shell of that host reads the arguments of ssh a second time.
+func commandOn(a netip.Addr, command string) string {
+	prefix := commandPrefix(a)
+	if prefix != "" && strings.Contains(command, "'") {
+		command = quoting.Shell(command)
+	}
+	return prefix + command
+}
+
+// allFiles returns the pattern of a shell for the files of a host.
+func allFiles(dir string, h initfiles.Host) string {
+	return quoting.ShellPath(filepath.Join(dir, h.Dir)) + "/*"
+}
+
+// copyCommand returns the command that copies files, which are words of a shell, to /etc/drover on a host.
 func copyCommand(h initfiles.Host, files string) string {
 	switch {
 	case commandPrefix(h.Address) == "":
 		return fmt.Sprintf("cp -p %s /etc/drover/", files)
 	case h.Address.Is6():
-		return fmt.Sprintf("scp -p %s root@[%s]:/etc/drover/", files, h.Address)
+		return fmt.Sprintf("scp -p %s %s", files, quoting.Shell(fmt.Sprintf("root@[%s]:/etc/drover/", h.Address)))
 	}
 	return fmt.Sprintf("scp -p %s root@%s:/etc/drover/", files, h.Address)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // additions are the options of drover init --add.
@@ -198,7 +199,7 @@ func explainAdditions(w io.Writer, dir string, hosts []initfiles.Host, adviseSit
 	for _, h := range hosts {
 		var files []string
 		for _, name := range output.SortedKeys(h.Files) {
-			files = append(files, filepath.Join(dir, h.Dir, name))
+			files = append(files, quoting.ShellPath(filepath.Join(dir, h.Dir, name)))
 		}
 		explainHost(w, h, strings.Join(files, " "))
 	}

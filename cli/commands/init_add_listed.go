@@ -3,9 +3,9 @@ package commands
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/drover-lb/drover/cli/initfiles"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -42,12 +42,9 @@ func serverAddCommand(l initfiles.Listing) string {
 		}
 		options += map[ipvs.TunnelFlags]string{ipvs.TunnelChecksum: " --tun-csum", ipvs.TunnelRemoteChecksum: " --tun-remcsum"}[d.TunnelFlags]
 	}
-	name, server := l.Service.Name, d.Addr.String()
-	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789._-") != "" {
-		name = "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-	}
+	server := d.Addr.String()
 	if d.Port != l.Service.Port {
-		server = "'" + d.DestKey.String() + "'"
+		server = d.DestKey.String()
 	}
-	return fmt.Sprintf("drover server add %s %s %s", options, name, server)
+	return fmt.Sprintf("drover server add %s %s %s", options, quoting.Shell(l.Service.Name), quoting.Shell(server))
 }

@@ -46,9 +46,9 @@ func TestInitAdds(t *testing.T) {
 				"  key_file: cluster.key\n  join: [10.0.0.11, 10.0.0.12]"}},
 		{"--servers 10.0.0.15,web1=10.0.0.11", nil},
 		{"--servers db=10.0.0.12 --pool web,db", map[string]string{
-			"12/realserver.yaml": "[web, db]\ncluster:\n  name: db\n  address: \"10.0.0.12:7947"}},
+			"12/realserver.yaml": "[web, db]\ncluster:\n  name: db\n  address: '10.0.0.12:7947"}},
 		{"--distributors 10.0.0.11", map[string]string{"11/realserver.yaml": "pool: [web, distributors]\n",
-			"11/distributor.yaml": "name: web1-distributor\n  address: \"10.0.0.11:7948\""}},
+			"11/distributor.yaml": "name: web1-distributor\n  address: '10.0.0.11:7948'"}},
 		{"--distributors 10.0.0.11", nil},
 		{"--distributors 10.0.0.16", map[string]string{"16/cluster.key": "", "16/realserver.yaml": "pool: distributors\n",
 			"16/distributor.yaml": "name: proxy1-distributor"}},

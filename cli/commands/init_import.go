@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // imported reads the result of an import, which replaces the questions about VIPs and services.
@@ -80,7 +80,8 @@ func explainMajority(w io.Writer, c *initfiles.Cluster) {
 func adoptionCommands(c *initfiles.Cluster) (out []string) {
 	for _, v := range c.Import.Spec.VIPs {
 		if !v.Prefix.IsSingleIP() && !v.Prefix.Contains(c.Directors[0].Address) {
-			out = append(out, fmt.Sprintf("ip address change %s dev %s valid_lft 60 preferred_lft 0", v.Prefix, cmp.Or(v.Interface, c.Interface)))
+			link := quoting.Shell(cmp.Or(v.Interface, c.Interface))
+			out = append(out, fmt.Sprintf("ip address change %s dev %s valid_lft 60 preferred_lft 0", v.Prefix, link))
 		}
 	}
 	return out
@@ -97,7 +98,7 @@ func explainTakeover(w io.Writer, dir string, c *initfiles.Cluster, hosts []init
 		}
 		for _, n := range nodes {
 			for _, command := range commands {
-				b.WriteString(commandPrefix(n.Address) + command + "\n")
+				b.WriteString(commandOn(n.Address, command) + "\n")
 			}
 		}
 	}
@@ -106,7 +107,7 @@ func explainTakeover(w io.Writer, dir string, c *initfiles.Cluster, hosts []init
 		phrase.Plural(len(hosts), "host"), dir, active.Address)
 	step("Install the package on each host, and copy its files.", c.Directors)
 	for _, h := range hosts {
-		b.WriteString(copyCommand(h, filepath.Join(dir, h.Dir, "*")) + "\n")
+		b.WriteString(copyCommand(h, allFiles(dir, h)) + "\n")
 	}
 	voters := c.Voters()[len(c.Directors):]
 	others := slices.DeleteFunc(slices.Clone(c.Servers), func(n initfiles.Node) bool { return slices.Contains(voters, n) })

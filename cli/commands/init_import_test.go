@@ -75,7 +75,7 @@ func TestInitFromImport(t *testing.T) {
 		want    []string
 	}{
 		{two, 0, "realserver", []string{"a partition gives two owners", "replace PASSWORD in each",
-			`5/director.yaml .*interface: eth7 scripts: true .*role_hooks:.*"a#b".*mode: priority.*groups: \[a, b\] priority: 150 preempt: true`,
+			`5/director.yaml .*interface: eth7 scripts: true .*role_hooks:.*'a#b'.*mode: priority.*groups: \[a, b\] priority: 150 preempt: true`,
 			`6/director.yaml .*role_hooks:.*name: director2 key_file.*priority: 149 .*trackers: - \{name: db`}},
 		{two + "--witness 10.0.0.7", 0, "mode: priority", []string{`7/realserver.yaml .*vips: \[\].*groups: \[a, b\]`}},
 		{two + "--servers all", 0, "mode: priority", []string{`11/realserver.yaml .*vips: \[10.0.0.100\] cluster.*voters`,
@@ -213,7 +213,7 @@ func TestInitAddsServerToImport(t *testing.T) {
 		{web, "10.0.0.14", "", "drover server add -w 5 tcp-80 10.0.0.14\n", "vips: [10.0.0.100]"},
 		{web, "10.0.0.14", "--pool app", "uses the pool app", "pool: app"},
 		{web + nat, "10.0.0.11", "", "enable --now", "vips: [10.0.0.100]"},
-		{web + nat, "10.0.0.14", "--services tcp-80-10.0.0.101", "-m tcp-80-10.0.0.101 '10.0.0.14:8080'", "vips: []"},
+		{web + nat, "10.0.0.14", "--services tcp-80-10.0.0.101", "-m tcp-80-10.0.0.101 10.0.0.14:8080", "vips: []"},
 		{web + nat, "10.0.0.14", "", "--services, from: tcp-80-10.0.0.100, tcp-80-10.0.0.101", ""},
 		{web, "10.0.0.14", "--services db", "--services, from: tcp-80", ""},
 	} {

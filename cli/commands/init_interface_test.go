@@ -29,7 +29,7 @@ func TestInitChoosesInterfaces(t *testing.T) {
 		{name: "the default route is elsewhere", vips: "172.16.0.100", director: "10.0.0.5", want: "dmz"},
 		{name: "an IPv6 VIP that is on the wrong interface now", vips: "fd00::100", director: "192.168.9.5", want: "lan"},
 		{name: "VIPs in two subnets", vips: "10.0.0.100 172.16.0.100/24", director: "192.168.9.5", want: "lan",
-			site: `vips: [10.0.0.100, {address: "172.16.0.100/24", interface: dmz}]`},
+			site: `vips: [10.0.0.100, {address: 172.16.0.100/24, interface: dmz}]`},
 		{name: "a routed VIP follows the others", vips: "192.0.2.10 172.16.0.100", director: "192.168.9.5", want: "dmz",
 			site: "vips: [192.0.2.10, 172.16.0.100]"},
 		{name: "a routed VIP", vips: "192.0.2.10", director: "10.0.0.5", want: "lan"},

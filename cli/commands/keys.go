@@ -83,7 +83,7 @@ func generateKeyAction(c *cli.Context) error {
 	}
 	out := generatedKey{changeReport: newChangeReport(""), Fingerprint: keyring.Fingerprint(raw), File: c.Args().First()}
 	if out.File == "" {
-		out.Key = key
+		out.Key, err = key, output.Protect(c.App.Writer)
 	} else {
 		out.add("wrote %s", out.File)
 		err = writeKey(out.File, key)

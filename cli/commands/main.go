@@ -13,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/dropin"
+	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
 )
 
@@ -69,8 +70,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		Description: "drover COMMAND --help describes a command, with examples.\n\nExit status: " + exitStatuses,
 		Commands:    list,
 		Reader:      in,
-		Writer:      out,
-		ErrWriter:   errs,
+		Writer:      output.Filtered(out),
+		ErrWriter:   output.Filtered(errs),
 		Metadata:    map[string]any{"typed": line, cmdline.OverviewKey: helpOverview},
 	}
 	return cmdline.Run(ctx, app, args)

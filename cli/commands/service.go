@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/cmdline"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -317,7 +318,7 @@ func addService(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err := change(ctx, c, d, list...); err != nil || !stray {
 		return err
 	}
-	how := fmt.Sprintf("drover service edit %s --vip", netip.AddrPortFrom(k.Addr, k.Port))
+	how := fmt.Sprintf("drover service edit %s --vip", quoting.Shell(netip.AddrPortFrom(k.Addr, k.Port).String()))
 	if c.Bool("dry-run") {
 		how = "--vip"
 	}

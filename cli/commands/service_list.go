@@ -1,10 +1,8 @@
 package commands
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -94,6 +92,8 @@ func showService(ctx context.Context, c *cli.Context, d *api.Client) error {
 		_, err := fmt.Fprintln(c.App.Writer, s.Name)
 		return err
 	}
-	_, err = io.Copy(c.App.Writer, bytes.NewReader(s.Format()))
-	return err
+	if err := output.ProtectSecretsOf(c.App.Writer, "services:\n"+string(s.Format())); err != nil {
+		return err
+	}
+	return output.WriteDocument(c.App.Writer, s.Format())
 }

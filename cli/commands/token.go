@@ -109,8 +109,8 @@ func expiryOf(text string, now time.Time) time.Time {
 
 // endsWithinLine reports whether w is a file whose last line has no line end. Appending to that line would invalidate it.
 func endsWithinLine(w io.Writer) bool {
-	out, ok := w.(*os.File)
-	if !ok {
+	out := output.File(w)
+	if out == nil {
 		return false
 	}
 	b, err := textfile.ReadFile(fmt.Sprint("/proc/self/fd/", out.Fd()), textfile.MaxFile) // out is not open for reading

@@ -66,8 +66,8 @@ func topAction(c *cli.Context) error {
 		return top.Print(c, d, s, interval, count)
 	}
 	in, ok := c.App.Reader.(*os.File)
-	out, ok2 := c.App.Writer.(*os.File)
-	if !ok || !ok2 || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
+	out := output.File(c.App.Writer)
+	if !ok || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
 		return cli.Exit("top: not a terminal: try drover top -n 1", 2)
 	}
 	s.Paint = output.PaintFor(c)

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -19,6 +20,7 @@ import (
 func Main(name string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	// The first garbage collection would start at 40 MiB, so there is usually none. It would take a fifth of the run time.
 	debug.SetGCPercent(1000)
+	stderr = quoting.TerminalWriter{To: stderr}
 	switch path.Base(name) {
 	case "ipvsadm-save":
 		return RunSave(args, stdout, stderr)

@@ -2,8 +2,11 @@ package importer
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+
+	"github.com/drover-lb/drover/internal/phrase"
 )
 
 // Place is a line of a source file.
@@ -62,7 +65,7 @@ func (n Note) String() string {
 	if n.Why != "" {
 		s += ": " + n.Why
 	}
-	return s
+	return phrase.Line(s, math.MaxInt) // it quotes the source
 }
 
 // Report contains the notes of a source, in its order. A directive that was read several times, for example through a definition, appears

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -76,7 +77,7 @@ func (r *Result) Document(source string) ([]byte, Report) {
 	if len(settings) > 0 {
 		d.WriteString("#\n# For each director's own file, /etc/drover/director.yaml:\n#\n")
 		for _, line := range settings {
-			fmt.Fprintf(&d, "#   %s\n", phrase.Line(line, 10_000))
+			fmt.Fprintf(&d, "#   %s\n", quoting.Terminal(line))
 		}
 	}
 	d.writeSummary()
@@ -100,7 +101,7 @@ func (d *document) writeSummary() {
 	}
 	d.WriteString("#     " + list("not_translated", len(lost)))
 	for _, n := range lost {
-		fmt.Fprintf(d, "#       - %q\n", phrase.Line(fmt.Sprintf("%s: %s: %s", n.Place, n.What, n.Why), 1000))
+		fmt.Fprintf(d, "#       - %s\n", quoting.YAMLDoubleQuoted(phrase.Line(fmt.Sprintf("%s: %s: %s", n.Place, n.What, n.Why), 1000)))
 	}
 }
 
@@ -128,7 +129,7 @@ func (r *Result) scriptUsers() []string {
 	for i := range r.Services {
 		for _, c := range r.Services[i].Checks {
 			if c.Kind == checks.ScriptKind {
-				users = append(users, c.Script.User)
+				users = append(users, quoting.YAML(c.Script.User))
 			}
 		}
 	}

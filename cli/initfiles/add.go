@@ -13,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/internal/textfile"
 )
 
@@ -89,9 +90,10 @@ func (s *Set) addNode(name string, at netip.AddrPort, file, head string) (*exist
 		return nil, err
 	}
 	cluster := s.director.options
-	text := fmt.Sprintf("%scluster:\n  name: %s\n  address: %s\n  key_file: %s\n", head, name, formatAddress(at), quote(keyFile))
+	text := fmt.Sprintf("%scluster:\n  name: %s\n  address: %s\n  key_file: %s\n", head, quoting.YAML(name), formatAddress(at),
+		quoting.YAML(keyFile))
 	if cluster.Label != clusterconf.DefaultLabel {
-		text += "  label: " + quote(cluster.Label) + "\n"
+		text += "  label: " + quoting.YAML(cluster.Label) + "\n"
 	}
 	var directors []netip.AddrPort
 	for _, v := range cluster.Voters {
@@ -151,10 +153,14 @@ func (s *Set) provideKey(h *Host, neighbour *existingNode) (string, error) {
 }
 
 func formatPools(pools []string) string {
-	if len(pools) == 1 {
-		return pools[0]
+	var words []string
+	for _, pool := range pools {
+		words = append(words, quoting.YAML(pool))
 	}
-	return "[" + strings.Join(pools, ", ") + "]"
+	if len(words) == 1 {
+		return words[0]
+	}
+	return "[" + strings.Join(words, ", ") + "]"
 }
 
 // poolForms are the ways to write the key pool, each with the replacement that appends the pool NAME.
@@ -193,7 +199,7 @@ func (s *Set) joinPools(agent *existingNode, host netip.Addr, pools []string) er
 func withPool(text string, pools []string) (string, bool) {
 	text = string(textfile.DecodeAny([]byte(text)))
 	for _, form := range poolForms {
-		edited := form.pattern.ReplaceAllString(text, strings.Replace(form.replacement, "NAME", pools[len(pools)-1], 1))
+		edited := form.pattern.ReplaceAllString(text, strings.Replace(form.replacement, "NAME", quoting.YAML(pools[len(pools)-1]), 1))
 		if c, err := agentconf.Parse(agentFile, []byte(edited)); err == nil && slices.Equal(c.AllPools(), pools) {
 			return edited, true
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -99,7 +100,7 @@ func (m *Import) agentKeys(server netip.Addr) string {
 		if d.Addr != server || d.Forward == ipvs.Masq || !s.VIP().IsValid() {
 			continue
 		}
-		vips = append(vips, quote(s.VIP().String()))
+		vips = append(vips, quoting.YAML(s.VIP().String()))
 		if d.Forward == ipvs.Tunnel {
 			tunnel = "\ntunnel:\n  type: " + d.TunnelType.String()
 			if d.TunnelType == ipvs.TunnelGUE {

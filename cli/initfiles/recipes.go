@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Values of [Cluster].Protocol.
@@ -192,6 +194,6 @@ func (s *recipeService) format(name, vip string, port uint16, members []string) 
 		check = strings.NewReplacer(" {", "\n      ", ", ", "\n      ", "}", "\n      steps:").Replace(check)
 		check = strings.Join(append([]string{check}, s.steps...), "\n        - ")
 	}
-	head := []string{"name: " + name + s.suffix, "address: " + vip, fmt.Sprint("port: ", cmp.Or(s.port, port))}
+	head := []string{"name: " + quoting.YAML(name+s.suffix), "address: " + vip, fmt.Sprint("port: ", cmp.Or(s.port, port))}
 	return "  - " + strings.Join(slices.Concat(head, members, s.keys, []string{check}), "\n    ") + "\n"
 }

@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/keyref"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // agentPort is the gossip port of the agent on a director's host, because the director uses the default port.
@@ -228,7 +228,8 @@ func (c *Cluster) Hosts(key string) []Host {
 		if !slices.Contains(c.Voters(), n) {
 			peers = c.label() + joinLine(c.directorAddresses())
 		}
-		text := fmt.Sprintf("%s\ncluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n%s", serves, n.Name, quote(own), peers)
+		text := fmt.Sprintf("%s\ncluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n%s", serves, quoting.YAML(n.Name),
+			quoting.YAML(own), peers)
 		host(n.Address).add(n.Name, "drover-realserver", agentFile, text)
 	}
 	for _, s := range c.Servers {
@@ -256,20 +257,21 @@ func (c *Cluster) usesShortcut() bool {
 
 // directorText returns the file of director i.
 func (c *Cluster) directorText(i int) string {
-	director, election := fmt.Sprintf("director: {interface: %s}\n", quote(c.Interface)), c.trackers()
+	director, election := fmt.Sprintf("director: {interface: %s}\n", quoting.YAML(c.Interface)), c.trackers()
 	if c.usesShortcut() {
 		director = "# The shortcut forwards busy connections with 18 to 58 % fewer instructions than keepalived. Rate limits, other BPF\n" +
 			"# programs and the kernel's IPVS counters, which ipvsadm and node_exporter read, then miss most of their packets.\n" +
-			fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quote(c.Interface))
+			fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quoting.YAML(c.Interface))
 	}
 	if c.Import != nil {
-		director = fmt.Sprintf("director:\n  interface: %s\n%s", quote(c.Interface), c.Import.director)
+		director = fmt.Sprintf("director:\n  interface: %s\n%s", quoting.YAML(c.Interface), c.Import.director)
 		election = c.Import.election(i, len(c.Directors))
 	}
 	if c.Keep {
 		election = "  without_majority: keep\n" + election
 	}
-	return fmt.Sprintf("%scluster:\n  name: %s\n  key_file: cluster.key\n%s%s", director, c.Directors[i].Name, c.votingSettings(), election)
+	return fmt.Sprintf("%scluster:\n  name: %s\n  key_file: cluster.key\n%s%s", director, quoting.YAML(c.Directors[i].Name),
+		c.votingSettings(), election)
 }
 
 func (h *Host) add(name, unit, file, text string) {
@@ -311,9 +313,9 @@ func joinLine(directors []netip.AddrPort) string {
 // formatAddress returns a gossip address as a YAML value, without the default port.
 func formatAddress(at netip.AddrPort) string {
 	if at.Port() == clusterconf.DefaultPort {
-		return quote(at.Addr().String())
+		return quoting.YAML(at.Addr().String())
 	}
-	return quote(at.String())
+	return quoting.YAML(at.String())
 }
 
 // label returns the line with the label of the cluster; "" for the default.
@@ -336,7 +338,7 @@ func (c *Cluster) votingSettings() string {
 		if !slices.Contains(c.Directors, v) {
 			role = ", director: false"
 		}
-		fmt.Fprintf(&b, "    - {name: %s, address: %s%s}\n", v.Name, quote(v.Address.String()), role)
+		fmt.Fprintf(&b, "    - {name: %s, address: %s%s}\n", quoting.YAML(v.Name), quoting.YAML(v.Address.String()), role)
 	}
 	if c.Import != nil {
 		b.WriteString(c.Import.voting)
@@ -372,9 +374,9 @@ func (c *Cluster) site() string {
 		if bits, ok := c.Bits[v]; ok {
 			text = netip.PrefixFrom(v, bits).String()
 		}
-		text = quote(text)
+		text = quoting.YAML(text)
 		if link := c.VIPInterfaces[v]; link != "" {
-			text = fmt.Sprintf("{address: %s, interface: %s}", text, quote(link))
+			text = fmt.Sprintf("{address: %s, interface: %s}", text, quoting.YAML(link))
 		}
 		b.WriteString(text)
 	}
@@ -401,24 +403,14 @@ func (c *Cluster) site() string {
 		}
 		if r := c.recipe(); r != nil {
 			for _, s := range r.services {
-				b.WriteString(s.format(name, quote(v.String()), c.Port, members))
+				b.WriteString(s.format(name, quoting.YAML(v.String()), c.Port, members))
 			}
 			continue
 		}
-		fmt.Fprintf(&b, "  - {name: %s, address: %s, port: %d, checks: %s, %s}\n", name, quote(v.String()), c.Port, check,
+		fmt.Fprintf(&b, "  - {name: %s, address: %s, port: %d, checks: %s, %s}\n", quoting.YAML(name), quoting.YAML(v.String()), c.Port, check,
 			strings.Join(members, ", "))
 	}
 	return b.String()
 }
 
-func (c *Cluster) poolKey() string { return "pool: " + cmp.Or(c.Pool, "web") }
-
-// quote returns a string as a value in a YAML flow mapping, where colons and other special characters need quotes.
-func quote(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool {
-		return !strings.ContainsRune("._-", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	}) {
-		return strconv.Quote(s)
-	}
-	return s
-}
+func (c *Cluster) poolKey() string { return "pool: " + quoting.YAML(cmp.Or(c.Pool, "web")) }

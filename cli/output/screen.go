@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // clearScreen moves the cursor to the top left, and clears the screen below it.
@@ -28,16 +30,17 @@ func Watch(c *cli.Context, every time.Duration, show cli.ActionFunc) error {
 		case !first:
 			screen.WriteByte('\n')
 		}
-		c.App.Writer = &painted{&screen, terminal, SizeOf(out)}
+		filtered := quoting.TerminalWriter{To: &screen, Keep: terminal.colours()}
+		c.App.Writer = &painted{filtered, terminal, SizeOf(out)}
 		err := show(c)
 		var ec cli.ExitCoder
 		if errors.As(err, &ec) && ec.ExitCode() == 2 { // an invalid command line
 			return err
 		}
 		if err != nil {
-			screen.WriteString("drover: " + err.Error() + "\n")
+			screen.WriteString("drover: " + quoting.Terminal(err.Error()) + "\n")
 		}
-		if _, err := out.Write(screen.Bytes()); err != nil {
+		if _, err := quoting.Unfiltered(out).Write(screen.Bytes()); err != nil {
 			return err
 		}
 		select {

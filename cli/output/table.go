@@ -24,8 +24,22 @@ func PaintFor(c *cli.Context) Paint {
 	if p, ok := c.App.Writer.(*painted); ok {
 		return p.Paint
 	}
-	f, ok := c.App.Writer.(*os.File)
-	return Paint{ok && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(f.Fd()))}
+	return paintOf(c.App.Writer)
+}
+
+func paintOf(w io.Writer) Paint {
+	wanted := os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	return Paint{wanted && term.IsTerminal(int(File(w).Fd()))}
+}
+
+// Colours are all sequences that [Paint.With] may write. The output escapes any other.
+var Colours = []string{"\x1b[0m", "\x1b[1m", "\x1b[7m", "\x1b[31m", "\x1b[32m", "\x1b[33m"}
+
+func (p Paint) colours() []string {
+	if !p.On {
+		return nil
+	}
+	return Colours
 }
 
 func (p Paint) With(code, s string) string {

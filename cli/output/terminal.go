@@ -10,6 +10,8 @@ import (
 	"text/tabwriter"
 
 	"golang.org/x/term"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 const (
@@ -28,7 +30,7 @@ type Size struct{ Columns, Rows int }
 
 // SizeOf returns the size of the terminal to which w writes.
 func SizeOf(w io.Writer) Size {
-	switch w := w.(type) {
+	switch w := quoting.Unfiltered(w).(type) {
 	case *Terminal:
 		return w.size
 	case *painted:

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // look fetches a sample.
@@ -152,7 +153,7 @@ func Run(ctx context.Context, d *api.Client, s *Screen, interval time.Duration, 
 			if i > 0 {
 				b.WriteString("\r\n")
 			}
-			b.WriteString(l + "\x1b[K")
+			b.WriteString(quoting.Terminal(l, output.Colours...) + "\x1b[K")
 		}
 		b.WriteString("\x1b[J")
 		if _, err := out.WriteString(b.String()); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/health/risefall"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Services implements [routes.Balancer].
@@ -98,7 +99,7 @@ func serverOf(x *admin.BalanceServerStatus, drain *api.PoolDrain, results []chec
 	case drain != nil:
 		d.Drain, d.Since = progressOf(drain, x), &drain.Since
 		d.Reasons = []api.Reason{{Source: "drain", Text: drain.Who + " has requested its drain", Since: d.Since,
-			Change: "drover server undrain " + x.Name}}
+			Change: "drover server undrain " + quoting.Shell(x.Name)}}
 	case x.State == "off":
 		d.Reasons = []api.Reason{{Source: "specification", Text: "its weight is 0"}}
 	case x.State == "failed":

@@ -12,6 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 const (
@@ -28,7 +30,7 @@ var UseHelp = sync.OnceFunc(func() {
 		if full, ok := w.(fullHelp); ok {
 			w, format = full.Writer, Help
 		}
-		if f, ok := w.(*os.File); ok {
+		if f, ok := quoting.Unfiltered(w).(*os.File); ok {
 			width = terminalWidth(f)
 		}
 		_, _ = io.WriteString(w, format(data, width))

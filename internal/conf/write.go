@@ -1,10 +1,10 @@
 package conf
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // FormatDuration omits units that are zero: it returns 1m instead of 1m0s.
@@ -19,31 +19,14 @@ func FormatDuration(d time.Duration) string {
 	return s
 }
 
-// FormatText returns s as a YAML scalar. It quotes texts that YAML could interpret as another type.
+// FormatText returns s as a YAML scalar of a specification. Directors compare the hash of that text, so unlike [quoting.YAML], it must
+// never change its choice of quotes.
 func FormatText(s string) string {
 	if isPlain(s) {
 		return s
 	}
-	// JSON strings are valid in YAML. The result of strconv.Quote may not be: it can contain \x1b and \a.
-	var b strings.Builder
-	b.WriteByte('"')
-	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == '"', c == '\\':
-			b.WriteByte('\\')
-			b.WriteByte(c)
-		case c < 0x20, c == 0x7f:
-			fmt.Fprintf(&b, `\u%04x`, c)
-		default:
-			b.WriteByte(c)
-		}
-	}
-	b.WriteByte('"')
-	return b.String()
+	return quoting.YAMLDoubleQuoted(s)
 }
-
-// keywords are the words that YAML may read as something other than a text.
-var keywords = []string{"null", "true", "false", "yes", "no", "on", "off", "y", "n"}
 
 func isPlain(s string) bool {
 	for i := range len(s) {
@@ -54,5 +37,5 @@ func isPlain(s string) bool {
 			return false
 		}
 	}
-	return s != "" && !slices.Contains(keywords, s)
+	return s != "" && !quoting.IsYAMLKeyword(s)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/daemon/hangup"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Exit statuses.
@@ -109,7 +110,7 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 		return ExitOK
 	}
 	if msg := err.Error(); msg != "" {
-		fmt.Fprintf(stderr, "%s: %s\n", d.Name, msg)
+		fmt.Fprintf(stderr, "%s: %s\n", d.Name, quoting.Terminal(msg))
 	}
 	var bad *process.ConfigError
 	var ec cli.ExitCoder

@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/conf/secrets"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 const (
@@ -103,7 +104,7 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		return err
 	}
 	e := *list[0]
-	e.Text += " [" + e.origin() + "]" // chat services show no other field
+	e.Text = quoting.Chat(e.Text + " [" + e.origin() + "]") // chat services show no other field
 	body, err := json.Marshal(&e)
 	if err != nil {
 		return &rejectedError{err}

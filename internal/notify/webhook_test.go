@@ -46,7 +46,7 @@ func TestWebhookPosts(t *testing.T) {
 	defer srv.Close()
 	set := &notifyconf.Webhook{URL: srv.URL + "/x?y=z", Headers: []string{"Authorization: Bearer abc", "X-Team: lb"},
 		SecretFile: write(t, "top secret\nrest", 0o600)}
-	if err := newWebhook(set, "1.2").send(t.Context(), []*Event{event("hello")}); err != nil {
+	if err := newWebhook(set, "1.2").send(t.Context(), []*Event{event("hello <!all>")}); err != nil {
 		t.Fatal(err)
 	}
 	m := hmac.New(sha256.New, []byte("top secret"))
@@ -59,7 +59,7 @@ func TestWebhookPosts(t *testing.T) {
 	}
 	var e map[string]string
 	if err := json.Unmarshal(body, &e); err != nil || got.Method != "POST" || got.URL.String() != "/x?y=z" ||
-		e["text"] != "hello [lab/d1]" || e["time"] != "1970-01-01T00:00:01.000000002Z" {
+		e["text"] != "hello &lt;!all&gt; [lab/d1]" || e["time"] != "1970-01-01T00:00:01.000000002Z" {
 		t.Errorf("%s %s: %s, %v", got.Method, got.URL, body, err)
 	}
 }

@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"fmt"
 	"os/user"
 	"path/filepath"
 	"slices"
@@ -238,13 +237,4 @@ func (n *Node) on() bool {
 		return true
 	}
 	return false
-}
-
-// quote formats a string for YAML.
-func quote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-") == "" &&
-		strings.ContainsAny(s[:1], "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ/") {
-		return s
-	}
-	return fmt.Sprintf("%q", s)
 }

@@ -147,7 +147,7 @@ func TestDirectives(t *testing.T) {
 		{virtual, "lb_algo none", "approximated: lb_algo none: no such scheduler"},
 		{virtual, "lb_kind dr", "forwarding: masquerade"},
 		{virtual, "lb_algo rr\nsh-port", "approximated: sh-port"},
-		{vrrp, "", "{name: s, command: [/bin/x, \"-a\"], every: 1s, fall: 1, rise: 1, user: root}"},
+		{vrrp, "", "{name: s, command: [/bin/x, '-a'], every: 1s, fall: 1, rise: 1, user: root}"},
 		{vrrp, "", "- {address: 192.0.2.10/24, interface: eth0}"},
 		{vrrp, "", "preempt: true"},
 		{vrrp, "preempt_delay 300", "preempt: 5m0s"},

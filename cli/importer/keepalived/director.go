@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // assignGroups decides which VIPs move together. keepalived moves each instance on its own, unless a vrrp_sync_group has several.
@@ -143,7 +144,7 @@ func (c *converter) voters() (name string, lines []string) {
 		if a == "" {
 			a = "ADDRESS"
 		} else if strings.Contains(a, ":") {
-			a = quote(a)
+			a = quoting.YAML(a)
 		}
 		lines = append(lines, fmt.Sprintf("    - {name: director%d, address: %s}", i+1, a))
 	}

@@ -57,7 +57,7 @@ func TestSyncGroupSharesTrackersAndHooks(t *testing.T) {
 		"/bin/n\n}\n"+
 		vrrpInstance("A", 1, "")+vrrpInstance("B", 2, "")+vrrpInstance("C", 3, ""))
 	if len(f.Cluster.Trackers) != 1 || !slices.Equal(f.Cluster.Trackers[0].Groups, []string{"g"}) || len(f.RoleHooks) != 1 ||
-		!strings.Contains(doc, `groups: [g], active: [/bin/n, GROUP, G, MASTER, "0"]`) || strings.Contains(doc, "not translated") {
+		!strings.Contains(doc, `groups: [g], active: [/bin/n, GROUP, G, MASTER, 0]`) || strings.Contains(doc, "not translated") {
 		t.Errorf("got\n%s", doc)
 	}
 }
@@ -71,7 +71,7 @@ func TestNotifyScriptsBecomeRoleHooks(t *testing.T) {
 		notify /bin/n root`))
 	for _, want := range []string{
 		"active: [/bin/x, up], standby: [/bin/x, down], fault: [/bin/f], stop: [/bin/s]}",
-		`{name: vi-1-notify, user: root, timeout: 1h, active: [/bin/n, INSTANCE, VI_1, MASTER, "100"], standby: [/bin/n, INSTANCE, VI_1, BACKUP,`,
+		`{name: vi-1-notify, user: root, timeout: 1h, active: [/bin/n, INSTANCE, VI_1, MASTER, 100], standby: [/bin/n, INSTANCE, VI_1, BACKUP,`,
 	} {
 		if len(f.RoleHooks) != 2 || !strings.Contains(doc, want) || strings.Contains(doc, "translated: notify") {
 			t.Errorf("want two hooks, and %s in\n%s", want, doc)
@@ -145,7 +145,7 @@ func TestMail(t *testing.T) {
 		globals, instance, more, want string
 		sends                         bool
 	}{
-		{mail, "smtp_alert", "", `"[2001:db8::25]:587", email_from: "root@localhost", email_to: ["ops@example.com", "ab@example.com"]`, true},
+		{mail, "smtp_alert", "", `'[2001:db8::25]:587', email_from: 'root@localhost', email_to: ['ops@example.com', 'ab@example.com']`, true},
 		{mail, "smtp_alert", server, "events: [role, tracker, health]", true},
 		{mail, "", server, "events: [health]", true},
 		{mail + "smtp_alert\nsmtp_alert_checker off\nno_email_faults", "", server, "events: [role]", true},

@@ -3,12 +3,14 @@ package keepalived
 import (
 	"bytes"
 	"fmt"
-	"github.com/drover-lb/drover/internal/textfile"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/drover-lb/drover/internal/quoting"
+	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // role is a key of a role hook, with the keyword and the name of the same state in keepalived.
@@ -72,7 +74,7 @@ func (h *hooks) add(n *Node, group, kind string, priority int64) {
 // write adds a hook. It has the longest timeout, as keepalived has none.
 func (h *hooks) write(name, group, user string, programs []string) {
 	h.lines = append(h.lines, fmt.Sprintf("    - {name: %s, user: %s, timeout: 1h%s, %s}",
-		unusedName(h.names, name), quote(user), h.groupsKey([]string{group}), strings.Join(programs, ", ")))
+		unusedName(h.names, name), quoting.YAML(user), h.groupsKey([]string{group}), strings.Join(programs, ", ")))
 }
 
 // notifyScript reads a line such as: notify_master "/path/script argument" user group.

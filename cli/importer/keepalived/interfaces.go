@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // parentInterfaces maps the interfaces of use_vmac and use_ipvlan, which do not exist without keepalived, to their parent interfaces.
@@ -66,5 +68,5 @@ func (c *converter) interfaceKeys(t tracked) string {
 		script = "! " + script
 	}
 	return fmt.Sprintf("command: [%s], every: 1s, timeout: 30s, fall: 1, rise: 1, user: %s%s",
-		commandList([]string{"/bin/sh", "-c", script, t.iface}), quote(c.user), t.weightKeys())
+		commandList([]string{"/bin/sh", "-c", script, t.iface}), quoting.YAML(c.user), t.weightKeys())
 }

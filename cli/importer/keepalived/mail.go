@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // mailSink returns the lines of director: notify for the mail that keepalived sends; nil if it sends none.
@@ -30,9 +31,9 @@ func (c *converter) mailSink(nodes []*Node) []string {
 	if n := c.globals.get("notification_email_from"); n != nil {
 		from = cmp.Or(n.mailbox(strings.Join(n.Words[1:], " ")), from)
 	}
-	keys := fmt.Sprintf("smtp_server: %s, email_from: %s, email_to: [%s]", quote(address), quote(from), commandList(to))
+	keys := fmt.Sprintf("smtp_server: %s, email_from: %s, email_to: [%s]", quoting.YAML(address), quoting.YAML(from), commandList(to))
 	if n := c.globals.get("smtp_helo_name"); n != nil {
-		keys += ", helo_name: " + quote(n.arg(0))
+		keys += ", helo_name: " + quoting.YAML(n.arg(0))
 	}
 	timeout := c.globals.get("smtp_connect_timeout").seconds(100*time.Millisecond, time.Minute, 30*time.Second)
 	sink := fmt.Sprintf("{name: mail, events: [%s], timeout: %s, mail: {%s}}", commandList(events), timeout, keys)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/checks"
@@ -30,6 +31,10 @@ func (n *Node) commandOf(list []string) []string {
 	if len(list) > 2 {
 		n.approximate("keepalived 2 runs %s without the arguments, as they are not within its quotes", argv[0])
 		argv = append(argv, list[2:]...)
+	}
+	if !utf8.ValidString(strings.Join(argv, " ")) {
+		n.refuse("the command has bytes that are not UTF-8, which YAML cannot express: call it from a script")
+		return nil
 	}
 	unquoted := quotedPart.ReplaceAllString(list[1], "")
 	switch {

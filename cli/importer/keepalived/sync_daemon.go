@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // syncKeys maps the options of lvs_sync_daemon to the keys of cluster: sync.
@@ -34,17 +35,17 @@ func (c *converter) syncSettings() []string {
 	var keys []string
 	// The default is the interface of the first valid VIP, and VIPs are validated later.
 	if len(c.out.VIPs) == 0 || slices.ContainsFunc(c.out.VIPs, func(v importer.VIP) bool { return v.Interface != n.arg(0) }) {
-		keys = append(keys, "interface: "+quote(n.arg(0)))
+		keys = append(keys, "interface: "+quoting.YAML(n.arg(0)))
 	}
 	for i := 1; n.arg(i) != ""; i++ {
 		switch word := n.arg(i); {
 		case syncKeys[word] != "":
 			i++
-			keys = append(keys, syncKeys[word]+": "+quoteUnlessNumber(n.arg(i)))
+			keys = append(keys, syncKeys[word]+": "+quoting.YAML(n.arg(i)))
 		case word == "inst":
 			i++
 		case i == 2: // the older syntax has the ID after the instance
-			keys = append(keys, "id: "+quoteUnlessNumber(word))
+			keys = append(keys, "id: "+quoting.YAML(word))
 		case i > 2:
 			n.refuse("%s is ignored: expected inst, id, maxlen, port, ttl or group", word)
 		}
@@ -59,11 +60,4 @@ func (c *converter) syncSettings() []string {
 		return nil
 	}
 	return []string{line}
-}
-
-func quoteUnlessNumber(s string) string {
-	if s != "" && strings.Trim(s, "0123456789") == "" {
-		return s
-	}
-	return quote(s)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // tracked is a vrrp_script or an interface, as an instance or a sync group tracks it.
@@ -109,7 +110,7 @@ func (c *converter) trackerKeys(t tracked) string {
 	if timeout := n.get("timeout"); timeout != nil || every != time.Second {
 		keys += fmt.Sprintf(", timeout: %s", timeout.seconds(10*time.Millisecond, time.Hour, every))
 	}
-	keys += fmt.Sprintf(", fall: %d, rise: %d, user: %s", fall, rise, quote(c.scriptUser(n)))
+	keys += fmt.Sprintf(", fall: %d, rise: %d, user: %s", fall, rise, quoting.YAML(c.scriptUser(n)))
 	keys += t.weightKeys()
 	if importer.SelectsRole(command...) {
 		keys += ", selects_role: true"
@@ -157,7 +158,7 @@ func (n *Node) forComment(command []string) []string {
 func commandList(args []string) string {
 	out := make([]string, len(args))
 	for i, a := range args {
-		out[i] = quote(a)
+		out[i] = quoting.YAML(a)
 	}
 	return strings.Join(out, ", ")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/internal/conf/checks"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -176,7 +177,7 @@ func (s *section) program(svc *service, kind string, r *real) string {
 		l.mark(importer.Approximated, "ldirectord reads the whole text as the path of a program; here %s gets arguments", fields[0])
 	}
 	for _, f := range fields {
-		words = append(words, "'"+strings.ReplaceAll(f, "'", `'\''`)+"'")
+		words = append(words, quoting.ShellQuoted(f)) // script_commands of earlier imports have these quotes
 	}
 	virtual, rip := strconv.FormatUint(uint64(svc.FWMark), 10), "$DROVER_RIP"
 	if svc.FWMark == 0 {

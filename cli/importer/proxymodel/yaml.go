@@ -3,11 +3,10 @@ package proxymodel
 import (
 	"fmt"
 	"reflect"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Pair is a key with its value as YAML.
@@ -37,7 +36,7 @@ type node struct {
 func encode(v any) node {
 	switch x := v.(type) {
 	case string:
-		return node{scalar: Quote(x)}
+		return node{scalar: quoting.YAML(x)}
 	case time.Duration:
 		return node{scalar: FormatDuration(x)}
 	case Fields:
@@ -91,7 +90,7 @@ func mapping(r reflect.Value) (out node, short string) {
 }
 
 func (n *node) add(key string, value node) {
-	n.keys, n.items = append(n.keys, Quote(key)), append(n.items, value)
+	n.keys, n.items = append(n.keys, quoting.YAML(key)), append(n.items, value)
 }
 
 // Pairs returns the keys of a struct with their values as YAML.
@@ -145,21 +144,4 @@ func (n node) write(b *strings.Builder, lead string) {
 		}
 		first = indent
 	}
-}
-
-// reserved are the words that YAML may read as something other than a text.
-var reserved = []string{"null", "true", "false", "on", "off", "yes", "no", "y", "n"}
-
-// Quote returns a text as a YAML scalar that is valid in a flow list or mapping.
-func Quote(s string) string {
-	special := func(r rune) bool {
-		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/_.-+=;$()", r)
-	}
-	switch {
-	case s != "" && !slices.Contains(reserved, strings.ToLower(s)) && !strings.ContainsFunc(s, special) && s[0] != '-' && s[0] != '=':
-		return s
-	case strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) || r == unicode.ReplacementChar }):
-		return strconv.Quote(s) // its escapes are also valid in YAML
-	}
-	return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/controller/observe/handshake"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -119,7 +120,7 @@ func (s *site) serverProblem(e *endpoint, c *conviction) problem.Problem {
 	}
 	p.Cause, p.Fix = s.explain(e, &c.failures, c.stage,
 		fmt.Sprintf("its last %s %s, while other servers served %d", phrase.Plural(len(c.voters), "client"), symptom(c.stage), c.others))
-	p.Fix += "; to take it out, run drover server drain " + name
+	p.Fix += "; to take it out, run drover server drain " + quoting.Shell(name)
 	return p
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 const (
@@ -52,7 +53,7 @@ func (w *Work) undoDrains(p *problem.Problem) []string {
 		}
 		for key, state := range m.Distributor.Out {
 			if name, ok := strings.CutPrefix(key, p.Pool+"/"); ok && state == "off" {
-				commands["drover server undrain "+name] = true
+				commands["drover server undrain "+quoting.Shell(name)] = true
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/api"
@@ -22,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -250,13 +250,13 @@ func (v *view) whyUnserved(s *api.Service) api.Reason {
 		r.Source = "health"
 	case len(s.Servers) > 0:
 	case s.Pool == "":
-		r.Text, r.Change = "has no real servers", fmt.Sprintf("drover server add %s ADDRESS", shellWord(s.Name))
+		r.Text, r.Change = "has no real servers", fmt.Sprintf("drover server add %s ADDRESS", quoting.Shell(s.Name))
 	case v.standalone:
 		r.Text = fmt.Sprintf("pool %q cannot have members, because this director is standalone", s.Pool)
 		r.Change = "list real_servers, or add cluster: to the director's file"
 	case why != "":
 		r.Text = why
-		r.Change = fmt.Sprintf("drover service edit %s --pool NAME, or pool: %s in the files of real servers", shellWord(s.Name), s.Pool)
+		r.Change = fmt.Sprintf("drover service edit %s --pool NAME, or pool: %s in the files of real servers", quoting.Shell(s.Name), s.Pool)
 	}
 	return r
 }
@@ -311,7 +311,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if unreachable && len(svc.Checks) == 0 && d.State == admin.In {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored,
 			Text:   "it still gets connections although its agent is unreachable, because the service has no checks",
-			Change: "add checks to the service, or take it out: drover server drain " + shellWord(a.name)})
+			Change: "add checks to the service, or take it out: drover server drain " + quoting.Shell(a.name)})
 	}
 	d.Reasons = append(d.Reasons, reasons...)
 	setHealth(&d, svc, &verdict)
@@ -414,13 +414,13 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 			Change: "start drover-realserver on " + a.name}}
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"),
-			Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
+			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
 	case r.Weight == 0 && member && a.agent.Weight == 0:
 		return []api.Reason{{Source: "agent", Text: "its agent announces weight 0, and it " + cmp.Or(how, "gets no new connections"),
 			Change: "raise weight in the file of the agent on " + a.name}}
 	case r.Weight == 0:
 		return []api.Reason{{Source: "specification", Text: "has weight 0, and " + cmp.Or(how, "gets no new connections"),
-			Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
+			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
 	}
 	return nil
 }
@@ -485,14 +485,6 @@ func intendedState(weight uint32) string {
 	return admin.In
 }
 
-// shellWord quotes a name for the shell if necessary.
-func shellWord(s string) string {
-	if strings.ContainsAny(s, " []") {
-		return "'" + s + "'"
-	}
-	return s
-}
-
 func (v *view) agentAt(addr netip.Addr) *agentView { return v.index().agents[addr] }
 
 // agentProblems returns the problems that an agent reports about a VIP, and whether the agent is unreachable.
@@ -508,7 +500,7 @@ func (v *view) agentProblems(a *agentView, vip netip.Addr) (out []api.Reason) {
 			Text: a.name + " is remembered from before this director started, and serves once a check through the VIP has passed"})
 	default:
 		out = append(out, api.Reason{Source: "gossip", Text: a.name + " is unreachable, so its last known state stays in effect", Since: &since,
-			Change: "restore " + a.name + " or its network, or run drover server drain " + shellWord(a.name)})
+			Change: "restore " + a.name + " or its network, or run drover server drain " + quoting.Shell(a.name)})
 	}
 	for _, x := range slices.Backward(a.agent.Repairs) {
 		if age := v.now.Sub(x.When); age < repairVisible && (!x.VIP.IsValid() || x.VIP == vip) {
@@ -580,6 +572,6 @@ func (a *agentView) completeAbsent(svc *spec.Service, d *api.Server) {
 	if drain := svc.MemberDrain(a.name); drain.On {
 		d.Drain = drains.OfAbsent(drain)
 		d.Reasons = append(d.Reasons, api.Reason{Source: "specification", Text: "is drained",
-			Change: fmt.Sprintf("drover server undrain %s %s", shellWord(svc.Name), a.name)})
+			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(svc.Name), a.name)})
 	}
 }

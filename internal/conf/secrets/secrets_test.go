@@ -7,10 +7,10 @@ func TestHideLines(t *testing.T) {
 		"without a mapping": {"+ vip: 192.0.2.10\n", "+ vip: 192.0.2.10\n"},
 		"without secrets":   {"- route: {path: {exact: '/a'}, header: [X-Key]}", "- route: {path: {exact: '/a'}, header: [X-Key]}"},
 		"check": {`# + web: check: {type: http, uri: "/a?key=s", headers: ["X-Key: s"]}` + "\n",
-			`# + web: check: {type: http, uri: "/a?(hidden)", headers: ["X-Key: (hidden)"]}` + "\n"},
+			`# + web: check: {type: http, uri: '/a?(hidden)', headers: ['X-Key: (hidden)']}` + "\n"},
 		"script":     {"+ web: check: {command: [/bin/check, -ps]}", "+ web: check: {command: [/bin/check, (hidden)]}"},
 		"number":     {"+ route: {query: {name: pin, exact: 1234}, pool: app}", "+ route: {query: {name: pin, exact: (hidden)}, pool: app}"},
-		"short form": {`+ route: {redirect: "https://ann:s@a.example/"}`, `+ route: {redirect: "https://(hidden)"}`},
+		"short form": {`+ route: {redirect: "https://ann:s@a.example/"}`, `+ route: {redirect: 'https://(hidden)'}`},
 		"invalid":    {`+ route: {header: {exact: "s`, "+ route: (hidden)"},
 	} {
 		if got := HideLines(tc.line); got != tc.want {

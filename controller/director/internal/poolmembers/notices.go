@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // report publishes the notices about members while this director is active.
@@ -41,7 +42,7 @@ func blockingDrains(s *spec.Spec, all []member) (out []problem.Problem) {
 				out = append(out, problem.BlockingDrain.New(problem.Details{Service: svc.Name, Server: d.Name,
 					Text:  fmt.Sprintf("the drain of %s keeps %s out of service %s", d.Name, all[k].name, svc.Name),
 					Cause: fmt.Sprintf("it is stored for the address %s, which %s has now", d.Addr, all[k].name),
-					Fix:   "drover server delete " + d.Name}))
+					Fix:   "drover server delete " + quoting.Shell(d.Name)}))
 			}
 		}
 	}

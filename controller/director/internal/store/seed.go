@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Files in [editsDir].
@@ -141,7 +142,7 @@ func (s *Store) retireSeed() {
 		return
 	}
 	why := fmt.Sprintf("the cluster's specification has replaced the one that %s served when it was standalone; to restore that, run there: "+
-		"drover apply -f %s", s.o.Settings.Name, filepath.Join(former, servedFile))
+		"drover apply -f %s", s.o.Settings.Name, quoting.ShellPath(filepath.Join(former, servedFile)))
 	s.mu.Lock()
 	s.replacedSeed, s.replacedSeedBy = why, s.adopted.Change
 	s.mu.Unlock()
