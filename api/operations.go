@@ -93,7 +93,7 @@ var (
 	GetDistribution   = route[*gossip.Distribution]("getDistribution", "GET /v1/distribution")
 	GetCertificates   = route[Certificates]("getCertificates", "GET /v1/certificates")
 	RetryCertificates = withBody[RetryOrders, *Retried]("retryOrders", "POST /v1/certificates/retry")
-	ReplaceAccounts   = route[*ReplacedAccounts]("replaceAccounts", "POST /v1/certificates/account")
+	ReplaceAccounts   = withBody[struct{}, *ReplacedAccounts]("replaceAccounts", "POST /v1/certificates/account")
 	GetDrains         = route[[]PoolDrain]("getDrains", "GET /v1/drains")
 	ChangeDrains      = withBody[DrainRequest, *DrainResult]("changeDrains", "POST /v1/drains")
 	Upgrade           = route[Upgraded]("upgrade", "POST /v1/upgrade")

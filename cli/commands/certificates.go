@@ -117,7 +117,7 @@ func retryOrders(ctx context.Context, c *cli.Context, d *api.Client) error {
 }
 
 func replaceAccounts(ctx context.Context, c *cli.Context, d *api.Client) error {
-	out, err := api.ReplaceAccounts.Call(ctx, d)
+	out, err := api.ReplaceAccounts.Call(ctx, d, struct{}{})
 	if err != nil {
 		return err
 	}

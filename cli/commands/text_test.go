@@ -91,6 +91,10 @@ func TestPrintedCommandsCopyFromAnyDirectory(t *testing.T) {
 
 func TestOutputWithASecretIsNotReadableByAll(t *testing.T) {
 	const plain = "listen a\n bind 127.0.0.1:8000\n mode http\n server s 127.0.0.1:9001\n"
+	empty := filetest.Temp(t, "empty.yaml", "vips: []\nservices: []\n")
+	withCheck := func(uri string) string {
+		return "vips: []\nservices: [{address: 10.0.0.100, port: 80, real_servers: [10.0.0.11], checks: {type: http, uri: '" + uri + "'}}]\n"
+	}
 	for _, tc := range []struct {
 		command, text         string
 		source, before, after fs.FileMode
@@ -101,6 +105,8 @@ func TestOutputWithASecretIsNotReadableByAll(t *testing.T) {
 		{"import haproxy", plain + " http-request set-header Authorization s3cret\n", 0o600, 0o640, 0o640},
 		{"import keepalived", vrrpWith(""), 0o644, 0o644, 0o644},
 		{"import keepalived", vrrpWith(`notify_master "/bin/hook s3cret"`), 0o644, 0o644, 0o600},
+		{"diff " + empty, withCheck("/"), 0o644, 0o644, 0o644},
+		{"diff " + empty, withCheck("/?token=s3cret"), 0o644, 0o644, 0o600},
 		{"keys generate", "", 0, 0o644, 0o600},
 	} {
 		args := strings.Fields("drover " + tc.command)
@@ -117,7 +123,7 @@ func TestOutputWithASecretIsNotReadableByAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if status != 0 || info.Size() == 0 || info.Mode() != tc.after {
+		if status > 1 || info.Size() == 0 || info.Mode() != tc.after {
 			t.Errorf("%+v: exit status %d, %d bytes with mode %v", tc, status, info.Size(), info.Mode())
 		}
 	}

@@ -91,7 +91,7 @@ func (s *site) retryOrders(_ context.Context, q api.RetryOrders) (*api.Retried, 
 const accountTimeout = time.Minute
 
 // replaceAccounts replaces the ACME accounts. It continues if the caller leaves, so that no account remains half replaced.
-func (s *site) replaceAccounts(ctx context.Context) (*api.ReplacedAccounts, error) {
+func (s *site) replaceAccounts(ctx context.Context, _ struct{}) (*api.ReplacedAccounts, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountTimeout)
 	defer cancel()
 	directories, err := s.acme.ReplaceAccounts(ctx)

@@ -33,7 +33,7 @@ func (s *site) table() routes.Table {
 		Roles: routes.Admins, Handler: routes.WithBody(api.RetryCertificates, s.retryOrders),
 		Doc: "Repeat failed ACME orders now",
 	}, {
-		Roles: routes.Admins, Handler: routes.WithoutBody(api.ReplaceAccounts, s.replaceAccounts),
+		Roles: routes.Admins, Handler: routes.WithBody(api.ReplaceAccounts, s.replaceAccounts),
 		Doc: "Deactivate the ACME accounts, and register new ones",
 	}, {
 		Roles:   routes.Viewers.With(access.Deployer),

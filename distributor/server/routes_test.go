@@ -66,7 +66,7 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("POST /v1/servers/undrain", `{"server": "db1"}`, 200)
 	c.Send("POST /v1/page", "", 200)
 	c.Send("POST /v1/certificates/retry", "{}", 200)
-	c.Send("POST /v1/certificates/account", "", 404)
+	c.Send("POST /v1/certificates/account", "{}", 404)
 	c.Complete("POST /v1/upgrade") // it would replace the test process
 }
 
