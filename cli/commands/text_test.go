@@ -48,13 +48,13 @@ func TestImportedScriptKeepsItsArguments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := f.Director.RoleHooks[0].Active; !slices.Equal(got[1:], words) {
+	if got := f.RoleHooks[0].Active; !slices.Equal(got[1:], words) {
 		t.Errorf("the arguments are %q", got)
 	}
 }
 
 func TestImportOmitsACommandThatYAMLCannotExpress(t *testing.T) {
-	path := filetest.Temp(t, "keepalived.conf", vrrpWith("notify_master \"/bin/hook caf\xe9\""))
+	path := filetest.Temp(t, "keepalived.conf", vrrpWith(`notify_master "/bin/hook caf\351"`))
 	status, site, errs := drover(t.Context(), "", "import", "keepalived", "--strict", path)
 	if status != 1 || strings.Contains(site, "role_hooks") || !strings.Contains(errs, "not UTF-8") {
 		t.Errorf("exit status %d\n%s%s", status, site, errs)

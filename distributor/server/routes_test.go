@@ -67,7 +67,8 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("POST /v1/page", "", 200)
 	c.Send("POST /v1/certificates/retry", "{}", 200)
 	c.Send("POST /v1/certificates/account", "{}", 404)
-	c.Complete("POST /v1/upgrade") // it would replace the test process
+	// The first would replace the test process. The second needs a CA, which TestAccountIsReplacedThroughTheAPI has.
+	c.Complete("POST /v1/upgrade", "POST /v1/certificates/account")
 }
 
 func TestRoles(t *testing.T) {

@@ -1,6 +1,7 @@
 package quoting
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func YAML(s string) string {
 	case isPlainYAML(s):
 		return s
 	case strings.ContainsFunc(s, escapedInYAML):
-		return YAMLDoubleQuoted(s)
+		return doubleQuoted(s, shortEscapes)
 	}
 	return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 }
@@ -40,8 +41,12 @@ func isPlainYAML(s string) bool {
 // escapedInYAML reports whether YAML or a terminal could take a character for something other than text.
 func escapedInYAML(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("\u2028\u2029\ufeff\ufffe\uffff", r) }
 
-// YAMLDoubleQuoted is like [YAML], but always uses double quotes.
-func YAMLDoubleQuoted(s string) string {
+var shortEscapes = map[rune]string{'\n': `\n`, '\r': `\r`, '\t': `\t`}
+
+// YAMLDoubleQuoted is like [YAML], but always uses double quotes, and numbers as escapes.
+func YAMLDoubleQuoted(s string) string { return doubleQuoted(s, nil) }
+
+func doubleQuoted(s string, short map[rune]string) string {
 	var b strings.Builder
 	b.WriteByte('"')
 	written := 0
@@ -51,7 +56,7 @@ func YAMLDoubleQuoted(s string) string {
 			b.WriteString(s[written:i] + `\`)
 			written = i
 		case escapedInYAML(r):
-			fmt.Fprintf(&b, `%s\u%04x`, s[written:i], r)
+			b.WriteString(s[written:i] + cmp.Or(short[r], fmt.Sprintf(`\u%04x`, r)))
 			written = i + len(string(r))
 		}
 	}
