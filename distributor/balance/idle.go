@@ -62,6 +62,9 @@ func (p *Pool) takeIdle(u *usable, choice int, now time.Duration, random uint32,
 			w = 0
 		}
 		word := x.words[w].Load()
+		if word == 0 {
+			continue
+		}
 		if rest := end - 64*w; rest < 64 {
 			word &= 1<<rest - 1
 		}
