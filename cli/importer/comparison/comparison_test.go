@@ -180,7 +180,11 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 		// An import rejects an invalid reported address at a rule on the proxy's network.
 		forgedClient := after[i].status == http.StatusBadRequest && slices.Contains(r.fields, "X-Who: mallory") &&
 			slices.ContainsFunc(s.Listeners, func(l *proxymodel.Listener) bool { return l.ClientHeader == "X-Who" })
+		// A distributor rejects other spellings of a restricted path.
+		path, _, _ := strings.Cut(r.target, "?")
+		respelled := path != strings.ToLower(path) || (len(path) > 1 && strings.HasSuffix(path, "/"))
 		r.unusual = r.unusual || forgedClient
+		r.unusual = r.unusual || (respelled && after[i].status == http.StatusBadRequest)
 		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" && !reportsRepeated(s, r) {
 			return fmt.Sprintf("%s\nrequest %+v\nbefore %+v\nafter  %+v\n%s", why, r, before[i], after[i], text)
 		}
