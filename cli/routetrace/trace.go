@@ -194,6 +194,8 @@ func Explain(file *distconf.File, r *route.Request) Trace {
 		if out.Status, out.Location = rt.Redirect.Status, string(location); !ok {
 			out.Refused, out.Status, out.Location = route.BadHost.String(), route.BadHost.Status(), ""
 		}
+	case rt.Answer != nil && !l.Protocol.Requests():
+		out.Refused = "blocked"
 	case rt.Answer != nil:
 		out.Status = rt.Answer.Status
 	default:
@@ -260,6 +262,7 @@ var refusals = map[string]string{
 	"host_mismatch":  "the target and the Host field name different hosts",
 	"bad_target":     "the path is not valid in a request",
 	"ambiguous_path": "servers interpret this path differently, and the interpretations match different routes",
+	"blocked":        "a route with a 4xx answer matches the connection",
 	"misdirected":    "a route restricts this host by server_name, and the handshake has another name",
 	"other_listener": "client_auth or server_name restricts this host on another listener, and the route does not name this one",
 }

@@ -172,13 +172,29 @@ func (g *guards) respells(t *Table, r *Request, path []byte, route int) bool {
 
 // spellings returns the canonical spelling of a path; if that has a final slash, also without it.
 func (r *Request) spellings(path []byte) [][]byte {
-	r.canonical[0] = appendCanonical(r.canonical[0][:0], path)
+	r.canonical[0], _ = appendCanonical(r.canonical[0][:0], path)
 	trimmed, slash := bytes.CutSuffix(r.canonical[0], []byte("/"))
 	if !slash || len(trimmed) == 0 {
 		return r.canonical[:1]
 	}
 	r.canonical[1] = trimmed
 	return r.canonical[:]
+}
+
+// climbsOut reports whether a decoded path leaves a route through a disguised dot segment, such as "%2e%2e" after a second decoding, and
+// so reaches what that route must not serve.
+func (t *Table) climbsOut(r *Request, path []byte, route int) bool {
+	suspicious := bytes.Contains(path, []byte("..")) || bytes.IndexByte(path, '%') >= 0
+	if route < 0 || !suspicious || hasDots(path) {
+		return false
+	}
+	var climbs bool
+	r.canonical[0], climbs = appendCanonical(r.canonical[0][:0], path)
+	if !climbs || t.routes[route].Pool < 0 {
+		return false
+	}
+	meant := t.listeners[r.Listener].first(r, r.canonical[0])
+	return meant < 0 || t.settings[r.Listener].Evades(&t.routes[route], &t.routes[meant])
 }
 
 // evades reports whether one of the candidates precedes the route, matches, and has a restriction that the route lacks.

@@ -99,6 +99,8 @@ func TestNoWayAroundARestriction(t *testing.T) {
 			"/admin app+auth, /Admin 400, /ADMIN/x 400, /%41dmin 400, /admin. 400, /admin%20/x 400, /admin%09 400, /admin::$DATA 400, " +
 				"/admin:$i30:$INDEX_ALLOCATION/x 400, /admin%3Bx 400, /%2561dmin 400, /adm%C4%B1n 400, /x/..%20/admin 400, /Admin;x 400, " +
 				"/About app, /Administrator app, /admin.css app, /admin/X app+auth, /x./Admin app, /100%25 app, / app"},
+		{both, "{path: /Public, pool: app}, {basic_auth: u, pool: app}",
+			"/Public/%252e%252e/x 400, /Public/..%20/x 400, /Public/..%3B/x 400, /Public/a..b%20c app, /Public/a/../b app, /Public/%25 app"},
 		{both, "{path: /Admin, answer: 403}" + rest, "/Admin 403, /admin 400, /admins app"},
 		{both, "{path: {exact: /metrics}, answer: 403}" + rest, "/metrics/ 400, /Metrics 400, /metrics/x app"},
 		{both, "{path: {exact: /metrics/}, answer: 403}" + rest, "/metrics 400, /metrics/ 403"},

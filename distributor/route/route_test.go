@@ -207,7 +207,7 @@ func linear(t *Table) *Table {
 	for i := range t.routes {
 		all = append(all, entry{Route: &t.routes[i], index: i, share: share(t.routes[i].Percent)})
 	}
-	return &Table{guards: t.guards, routes: t.routes, listeners: []list{{all: bucket{routes: all}}}}
+	return &Table{guards: t.guards, settings: t.settings, routes: t.routes, listeners: []list{{all: bucket{routes: all}}}}
 }
 
 func TestPathIndexMatchesLinearSearch(t *testing.T) {

@@ -36,9 +36,10 @@ func isCanonical(path []byte) bool {
 	return previous != '.' && (previous != '/' || len(path) == 1)
 }
 
-// appendCanonical appends the canonical spelling of a decoded path to dst. It keeps a final slash.
-func appendCanonical(dst, path []byte) []byte {
-	root := len(dst)
+// appendCanonical appends the canonical spelling of a decoded path to dst. It keeps a final slash. climbs is true if a segment
+// has turned out to be "..".
+func appendCanonical(dst, path []byte) (_ []byte, climbs bool) {
+	root, up := len(dst), false
 	begin := root // of the current segment, with its slash
 	for len(path) > 0 {
 		c, size := utf8.DecodeRune(path)
@@ -47,27 +48,30 @@ func appendCanonical(dst, path []byte) []byte {
 		}
 		path = path[size:]
 		if c == '/' || c == '\\' || c == encodedSlash {
-			dst = bytes.TrimSuffix(endSegment(dst, root, begin), []byte("/"))
+			dst, up = endSegment(dst, root, begin)
+			dst, climbs = bytes.TrimSuffix(dst, []byte("/")), climbs || up
 			begin, c = len(dst), '/'
 		}
 		dst = utf8.AppendRune(dst, foldCase(c))
 	}
-	return endSegment(dst, root, begin)
+	dst, up = endSegment(dst, root, begin)
+	return dst, climbs || up
 }
 
 func foldCase(c rune) rune { return unicode.ToLower(unicode.ToUpper(c)) }
 
 // endSegment removes what servers ignore from the last segment of dst, which has its slash at begin. The path starts at root.
-func endSegment(dst []byte, root, begin int) []byte {
+// If that leaves "..", it also removes the previous segment, and up is true.
+func endSegment(dst []byte, root, begin int) (_ []byte, up bool) {
 	segment, _, _ := bytes.Cut(dst[begin:], []byte(";"))
 	if name, _, stream := bytes.Cut(segment, []byte(":$")); stream { // such as ::$DATA
 		segment = bytes.TrimSuffix(name, []byte(":"))
 	}
 	blank := func(c rune) bool { return c <= ' ' || unicode.IsSpace(c) }
 	if string(bytes.TrimRightFunc(segment, blank)) == "/.." {
-		return append(dst[:root+max(bytes.LastIndexByte(dst[root:begin], '/'), 0)], '/')
+		return append(dst[:root+max(bytes.LastIndexByte(dst[root:begin], '/'), 0)], '/'), true
 	}
-	return dst[:begin+len(bytes.TrimRightFunc(segment, func(c rune) bool { return c == '.' || blank(c) }))]
+	return dst[:begin+len(bytes.TrimRightFunc(segment, func(c rune) bool { return c == '.' || blank(c) }))], false
 }
 
 // canonicalPaths returns the conditions that match the canonical spellings of what paths match, and whether they differ from paths.
@@ -78,7 +82,8 @@ func canonicalPaths(paths []distconf.Path) (out []distconf.Path, differ bool) {
 			differ = differ || folded != p.Regexp
 			p.Regexp = folded
 		} else {
-			value := string(appendCanonical(nil, []byte(p.Value)))
+			canonical, _ := appendCanonical(nil, []byte(p.Value))
+			value := string(canonical)
 			if p.Match == distconf.Prefix || value != "/" {
 				value = strings.TrimSuffix(value, "/")
 			}

@@ -99,8 +99,11 @@ func (f *File) hidesLater(route int, left *int) bool {
 // emptyConditions reports the empty conditions of a route, and whether there are any. It removes the exclusions that have one.
 func emptyConditions(r *conf.Reader, w *rawRoute, route *Route) bool {
 	found := r.RejectEmpty(w.Empty, conditionKeys...)
-	found = r.In("client_certificate").RejectEmpty(w.ClientCertificate.V.Empty, "present", "subject", "issuer", "fingerprint") || found
-	for key, list := range map[string]oneOrMore[rawField]{"header": w.Header, "cookie": w.Cookie, "query": w.Query} {
+	if empty := w.ClientCertificate.V.Empty; empty != nil {
+		found = r.In("client_certificate").RejectEmpty(empty, "present", "subject", "issuer", "fingerprint") || found
+	}
+	for kind, list := range [...]oneOrMore[rawField]{w.Header, w.Cookie, w.Query} {
+		key := [...]string{"header", "cookie", "query"}[kind]
 		for i := range list {
 			keys := []string{"prefix", "regexp", "present"}
 			if !list[i].V.Exact.Set { // "" is a value
@@ -128,7 +131,7 @@ func emptyPolicy(r *conf.Reader, empty conf.EmptyKeys, w rawPolicy) bool {
 }
 
 func emptyUsers(r *conf.Reader, w rawPolicy) bool {
-	return !w.basicAuth.V.UsersFile.Set && r.In("basic_auth").RejectEmpty(w.basicAuth.V.Empty, "users")
+	return w.basicAuth.Set && !w.basicAuth.V.UsersFile.Set && r.In("basic_auth").RejectEmpty(w.basicAuth.V.Empty, "users")
 }
 
 // limitEmptyBodySize reports an empty max_body_size, and replaces it with the smallest limit.

@@ -46,7 +46,7 @@ func (r *Route) hides(other *Route) bool {
 		r.coversServerNameRegexp(other) &&
 		covers(r.ALPN, other.ALPN, equal) &&
 		covers(r.Hosts, other.Hosts, Host.covers) &&
-		covers(r.Paths, other.Paths, Path.covers) &&
+		coversPaths(r.Paths, other.Paths) &&
 		covers(r.Methods, other.Methods, equal) &&
 		r.Certificate.covers(other.Certificate) &&
 		contained(r.Headers, other.Headers) && contained(r.Cookies, other.Cookies) && contained(r.Queries, other.Queries)
@@ -94,12 +94,4 @@ func (h Host) covers(other Host) bool {
 		return strings.HasSuffix(other.Name, "."+h.Name) || other.Wildcard && other.Name == h.Name
 	}
 	return h == other
-}
-
-func (p Path) covers(other Path) bool {
-	if p.Match == Prefix && other.Match != Regexp {
-		rest, below := strings.CutPrefix(other.Value, p.Value)
-		return below && (rest == "" || rest[0] == '/')
-	}
-	return p.Match == other.Match && p.Value == other.Value
 }

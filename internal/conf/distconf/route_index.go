@@ -60,9 +60,12 @@ func nameKeys(kind byte, names []Host) []string {
 func pathKeys(paths []Path) []string {
 	keys := make([]string, max(len(paths), 1))
 	for i, p := range paths {
-		keys[i] = p.Value + "\x00"
-		if p.Match == Prefix {
-			keys[i] = p.Value
+		switch text, suffices := p.beginning(); {
+		case p.matchesAll():
+		case suffices || p.Match == Prefix:
+			keys[i] = text
+		default:
+			keys[i] = text + "\x00" + p.Value
 		}
 	}
 	return keys
