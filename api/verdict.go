@@ -11,7 +11,7 @@ const (
 	ReasonUnreachable = "unreachable" // the network keeps clients from the service or server, although checks may pass
 	ReasonImpaired    = "impaired"    // the network has a problem that does not affect clients yet
 	ReasonUnmonitored = "unmonitored" // the server's agent is unreachable, and no check shows whether the server works
-	ReasonIdle        = "idle"        // a check assigns the server weight 0
+	ReasonIdle        = "idle"        // a check assigns the server weight 0, or it is a replica of a single writer
 	ReasonOtherRole   = "other_role"  // a check selects a role, and the server has another one
 	ReasonLeft        = "left"        // the server's agent has left the cluster
 	ReasonOldPath     = "old_path"    // the server stays on its old forwarding, tunnel or port, because a probe of the new one has failed

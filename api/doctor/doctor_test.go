@@ -206,6 +206,10 @@ func TestFaults(t *testing.T) {
 			"interface: eth0 has no carrier (check the cable and the switch port): packets to 10.0.0.100 from directors do not arrive. Fix: ethtool eth0  # shows the state of the link"},
 		{goodServer, func(f *Facts) { f.link("lo").Up = false },
 			"interface: lo is down: this host does not accept packets to virtual IPs from directors. Fix: ip link set dev lo up"},
+		{goodServer, func(f *Facts) { eth0(f).kind = "ipvlan" },
+			"ipvlan: eth0 is an ipvlan interface, which only receives packets for its own addresses: directly routed packets to 10.0.0.100 " +
+				"do not arrive; use a macvlan interface, or forwarding: tunnel. Fix: ip -details link show dev eth0  # replace it where " +
+				"the container's network is defined"},
 		{goodDirector, func(f *Facts) { eth0(f).ARP = false },
 			"arp-off: ARP is disabled on interface eth0: this director does not answer for 10.0.0.100, and cannot find real servers there. Fix: ip link set dev eth0 arp on"},
 		{goodDirector, func(f *Facts) { eth0(f).Parent, f.link("eth1").LRO = 3, true },

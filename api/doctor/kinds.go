@@ -32,6 +32,8 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 		{VIPSubnet, directors, "a virtual IP is configured for one interface, but its subnet is on another",
 			false, vipsOutsideSubnets, watched},
 		{"arp-off", directors, "ARP is disabled on the interface of a virtual IP", false, disabledARP, watched},
+		{"ipvlan", []Role{RealServer}, "the interface of a real server has the type ipvlan, which directly routed packets do not reach",
+			false, ipvlanInterfaces, watched},
 		{"lro", []Role{Director, Distributor},
 			"an interface merges incoming packets (large receive offload), so IPVS or direct return cannot forward them",
 			true, enabledLRO, watched},

@@ -425,7 +425,7 @@ func (s *serviceReader) servers() {
 	}
 	at := s.raw.Scheduler.Pos
 	if sch := s.svc.Scheduler; (sch == "mh" || sch == "sh") && read.refuses && s.svc.Flags&ipvs.Sched1 == 0 {
-		s.warn(at, s.place, "scheduler %s drops connections of clients whose server has weight 0 or is above its upper_threshold: set "+
+		s.warn(at, s.place, "scheduler %s drops connections of clients whose server is above its upper_threshold: set "+
 			"scheduler_flags: [%s-fallback]", sch, sch)
 	}
 	if why := s.svc.MixedFamilies(); why != "" && s.file.synchronises() {
@@ -479,7 +479,7 @@ func (s *serviceReader) readServers(servers []conf.At[rawServer]) serverList {
 			continue
 		}
 		names[d.Name] = raw.Address.Pos
-		out.refuses = out.refuses || d.Weight == 0 && !d.Drain.On || d.Upper != 0 // a drain sets the fallback flag itself
+		out.refuses = out.refuses || d.Upper != 0
 		out.servers = append(out.servers, d)
 	}
 	return out

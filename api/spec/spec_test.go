@@ -146,10 +146,10 @@ func TestWarnings(t *testing.T) {
 		{"VIP without service", "vips: [{address: 192.0.2.10, interface: a}, {address: 192.0.2.11, interface: a}]\nservices: [{address: 192.0.2.10, port: 80, real_servers: []}]\n",
 			""},
 		{"VIP, and a mark that may be for it", head + "services: [{fwmark: 1, real_servers: []}]\n", ""},
-		{"mh, weight 0", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, weight: 0}]}]\n",
-			`f.yaml:3:55: services[0]: scheduler mh drops connections of clients whose server has weight 0 or is above its upper_threshold: set scheduler_flags: [mh-fallback]`},
+		{"mh, weight 0", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, weight: 0}]}]\n", ""},
 		{"sh, threshold", head + "services: [{address: 192.0.2.10, port: 80, scheduler: sh, real_servers: [{address: 10.0.0.1, upper_threshold: 5}]}]\n",
-			`f.yaml:3:55: services[0]: scheduler sh drops connections of clients whose server has weight 0 or is above its upper_threshold: set scheduler_flags: [sh-fallback]`},
+			`f.yaml:3:55: services[0]: scheduler sh drops connections of clients whose server is above its upper_threshold: ` +
+				`set scheduler_flags: [sh-fallback]`},
 		{"mh, drained",
 			head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, drain: true}, 10.0.0.2]}]\n", ""},
 		{"mh, weight 0, fallback", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, scheduler_flags: [mh-fallback], real_servers: [{address: 10.0.0.1, weight: 0}]}]\n", ""},

@@ -30,7 +30,8 @@ func initCommand() *cli.Command {
 		Description: "Asks for missing addresses. The files go to DIR/ADDRESS for each host, with the key of the cluster, ready to\n" +
 			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.\n\n" +
 			"The usual --port of DNS, SMTP, IMAP, LDAP, SSH, MySQL, PostgreSQL, Redis, syslog, NTP, RADIUS, SIP, OpenVPN or WireGuard\n" +
-			"selects the protocols, the check and the scheduler from docs/recipes.md.\n\n" +
+			"selects the protocols, the check and the scheduler from docs/recipes.md. Several servers of a database other than Redis\n" +
+			"need --writes.\n\n" +
 			"With --from, list the director that is active now first. Only the real servers in --servers get an agent. Two directors without\n" +
 			"an agent or a witness on a third host get mode: priority.\n\n" +
 			"With --add, DIR must exist, and only the files of the named hosts change. An agent that such a host has joins the new pools.",
@@ -48,6 +49,8 @@ func initCommand() *cli.Command {
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
 			&cli.StringFlag{Name: "protocol", Usage: "`PROTOCOL` of the service: tcp or udp (default: the usual ones of the port, otherwise tcp)"},
+			&cli.StringFlag{Name: "writes",
+				Usage: "`SERVERS` of a database that get clients: one, which is the first or the primary of Redis, or all if each accepts writes"},
 			&cli.StringFlag{Name: "interface",
 				Usage: "`NAME` of the directors' interface for the VIPs (default: the one with their subnet if a director runs here, or eth0)"},
 			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},

@@ -34,7 +34,8 @@ type additions struct {
 }
 
 func readAdditions(c *cli.Context) (a additions, err error) {
-	onlyNew := []string{"vip", "directors", "floating", "mode", "witness", "port", "protocol", "interface", "from", "without-majority"}
+	onlyNew := []string{"vip", "directors", "floating", "mode", "witness", "port", "protocol", "writes", "interface", "from",
+		"without-majority"}
 	for _, flag := range onlyNew {
 		if c.IsSet(flag) {
 			return a, fmt.Errorf("--%s is only for a new cluster: --add takes --servers, --pool, --services and --distributors", flag)

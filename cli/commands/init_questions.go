@@ -25,9 +25,9 @@ type initForm struct {
 // askForCluster reads the options and asks for missing ones, again after an invalid answer.
 func askForCluster(c *cli.Context) (*initfiles.Cluster, error) {
 	f := initForm{c: c, in: bufio.NewReader(c.App.Reader), out: &initfiles.Cluster{Interface: c.String("interface")}}
-	steps := []func() error{f.options, f.protocol, f.vips, f.directors, f.servers, f.thirdVote, f.trackedPort}
+	steps := []func() error{f.options, f.protocol, f.vips, f.directors, f.servers, f.writes, f.thirdVote, f.trackedPort}
 	if c.IsSet("from") {
-		steps = []func() error{f.options, f.protocol, f.imported, f.directors, f.importedServers, f.thirdVote}
+		steps = []func() error{f.options, f.protocol, f.imported, f.directors, f.importedServers, f.writes, f.thirdVote}
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -103,6 +103,24 @@ func (f *initForm) servers() error {
 	})
 	if errors.Is(err, errNoInput) {
 		return fmt.Errorf("%w; for only a floating address, use --floating", err)
+	}
+	return err
+}
+
+func (f *initForm) writes() error {
+	if !f.out.NeedsWrites() && !f.c.IsSet("writes") {
+		return nil
+	}
+	const question = "Servers that accept writes: one (the first; the others are replicas), or all"
+	err := f.read("writes", question, func(list []string) error {
+		f.out.Writes = strings.Join(list, " ")
+		if f.out.Writes != initfiles.WritesOne && f.out.Writes != initfiles.WritesAll {
+			return errors.New("must be one or all")
+		}
+		return nil
+	})
+	if errors.Is(err, errNoInput) {
+		return fmt.Errorf("%w; use --writes one if only the first server accepts writes, or --writes all if each does", err)
 	}
 	return err
 }

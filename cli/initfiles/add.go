@@ -28,7 +28,10 @@ func (s *Set) Changed() []Host { return s.changed }
 
 // AddServer adds a real server to pools. If its host has an agent, that one joins them. n.Name may be empty.
 func (s *Set) AddServer(n Node, pools []string) error {
-	_, err := s.addAgent(n, "web", "pool: "+formatPools(pools), pools)
+	weight, err := s.weightKey(n.Address, pools)
+	if err == nil {
+		_, err = s.addAgent(n, "web", "pool: "+formatPools(pools)+weight, pools)
+	}
 	return err
 }
 

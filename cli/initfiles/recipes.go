@@ -51,7 +51,6 @@ const (
 	// startup begins a login, which a server in recovery rejects with another error than one that is full or does not know the user.
 	// PgBouncer has 08P01 for all of its errors.
 	startup  = `{send: '\0\0\0\x14\0\x03\0\0user\0check\0\0', expect: '^(R|E.*C(08P01|28|3D|53))'}`
-	allWrite = "Every server gets writes, so each must accept them, and replicate them to the others."
 	sameData = "All servers need the same data, and the same accounts."
 	byAgent  = "The check only pings the hosts; their agents report a program that stops."
 )
@@ -77,7 +76,7 @@ var recipes = []recipe{
 		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: seldom,
 			steps: []string{`{expect: '^\* OK'}`, `{send: 'a LOGOUT\r\n', expect: 'a OK'}`}},
 	}},
-	{section: "ldap", ports: []uint16{389, 636}, note: allWrite, services: []recipeService{
+	{section: "ldap", ports: []uint16{389, 636}, services: []recipeService{
 		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: "interval: 40s, timeout: 5s", steps: []string{
 			`{send: '\x30\x0c\x02\x01\x01\x60\x07\x02\x01\x03\x04\x00\x80\x00', expect: '\x61.{1,5}\x0a\x01[\x00\x08\x0d\x30]'}`,
 			`{send: '\x30\x05\x02\x01\x02\x42\x00'}`}},
@@ -86,13 +85,13 @@ var recipes = []recipe{
 		{keys: []string{byLoad}, check: "tcp", timing: "interval: 30s, fast_interval: 2s, timeout: 10s",
 			steps: []string{`{expect: '(?m)^SSH-'}`}},
 	}},
-	{section: "mysql-and-mariadb", ports: []uint16{3306}, note: allWrite + " " + byAgent, services: []recipeService{
+	{section: "mysql-and-mariadb", ports: []uint16{3306}, note: byAgent, services: []recipeService{
 		{keys: []string{byLoad, keepSessions}, check: "icmp", timing: often},
 	}},
-	{section: "postgresql", ports: []uint16{5432}, note: allWrite, services: []recipeService{
+	{section: "postgresql", ports: []uint16{5432}, services: []recipeService{
 		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: "interval: 10s, timeout: 5s", steps: []string{startup}},
 	}},
-	{section: "redis", ports: []uint16{6379}, note: allWrite + " The check logs in as the user check.", services: []recipeService{
+	{section: "redis", ports: []uint16{redisPort}, note: "The check logs in as the user check.", services: []recipeService{
 		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: often,
 			steps: []string{`{send: 'AUTH check none\r\nPING\r\nQUIT\r\n', expect: '\n(\+PONG|-NOAUTH)|^-ERR max number of clients'}`}},
 	}},
@@ -164,6 +163,9 @@ func (c *Cluster) recipe() *recipe {
 		r.services = slices.DeleteFunc(slices.Clone(r.services), func(s recipeService) bool {
 			return c.Protocol != "" && slices.Contains(s.keys, udp) != (c.Protocol == UDP)
 		})
+		if len(r.services) > 0 && c.followsRedisRole() {
+			r.services[0] = redisPrimary(len(c.Servers))
+		}
 		if len(r.services) > 0 {
 			return &r
 		}
@@ -174,13 +176,14 @@ func (c *Cluster) recipe() *recipe {
 	return nil
 }
 
-// Advice returns what the operator must know about the servers of the service, in one or two lines; "" if its port has no recipe.
+// Advice returns what the operator must know about the servers of the service, in a few lines; "" if there is nothing.
 func (c *Cluster) Advice() string {
 	r := c.recipe()
 	if r == nil {
-		return ""
+		return c.writesAdvice()
 	}
-	return strings.TrimSpace(r.note + "\nSee docs/recipes.md#" + r.section + " for the settings that the servers need.")
+	lines := []string{c.writesAdvice(), r.note, "See docs/recipes.md#" + r.section + " for the settings that the servers need."}
+	return strings.Join(slices.DeleteFunc(lines, func(s string) bool { return s == "" }), "\n")
 }
 
 // format returns the service as an item of a list. members has the keys that select its real servers.

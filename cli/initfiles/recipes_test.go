@@ -21,6 +21,9 @@ func TestRecipesMatchTheManual(t *testing.T) {
 		for _, port := range r.ports {
 			vip := netip.AddrFrom4([4]byte{10, 0, 0, byte(101 + slices.Index(sections, r.section))})
 			c := Cluster{VIPs: []netip.Addr{vip}, Servers: pair, Port: port}
+			if c.isDatabase() || port == redisPort {
+				c.Writes = WritesAll
+			}
 			if r.onlyUDP {
 				c.Protocol = UDP
 			}

@@ -35,6 +35,7 @@ type Cluster struct {
 	Pool      string // of the real servers; "" for web
 	Port      uint16 // of the service; with Floating, the port that a tracker checks on each director, or 0 for no tracker
 	Protocol  string // [TCP] or [UDP]; "" for the usual ones of Port
+	Writes    string // [WritesOne] or [WritesAll]: the real servers that get clients; "" if the operator has not chosen
 
 	Bits     map[netip.Addr]int // prefix lengths of the VIPs that were written with one
 	Floating bool               // there are no real servers: the VIPs are for programs on the directors
@@ -154,7 +155,7 @@ func (c *Cluster) NeedsWitness() bool {
 
 // Validate returns an error if the cluster could not work.
 func (c *Cluster) Validate() error {
-	if err := cmp.Or(c.CheckConflicts(), c.checkPair()); err != nil {
+	if err := cmp.Or(c.CheckConflicts(), c.checkPair(), c.checkWrites()); err != nil {
 		return err
 	}
 	switch {
@@ -392,10 +393,7 @@ func (c *Cluster) site() string {
 	if c.Port == 80 {
 		check = "{type: http, timeout: 3s}" // the home page of a busy site can take longer than the default
 	}
-	members := []string{c.poolKey()}
-	if len(c.Servers) > 1 { // a single server could never be drained
-		members = append(members, "min_servers: 1")
-	}
+	members := c.memberKeys()
 	for i, v := range c.VIPs {
 		name := cmp.Or(c.Pool, "web")
 		if i > 0 {

@@ -22,7 +22,7 @@ func TestFallback(t *testing.T) {
 		{name: "drained with sh", options: "scheduler: sh, scheduler_flags: [sh-port],", verdict: up, weight: 1, drained: true,
 			want: "sh-fallback,sh-port"},
 		{name: "another scheduler", options: "scheduler: rr,", verdict: up, weight: 1, drained: true},
-		{name: "configured weight 0", options: "scheduler: sh,", verdict: Verdict{State: Up}},
+		{name: "configured weight 0", options: "scheduler: sh,", verdict: Verdict{State: Up}, want: "sh-fallback"},
 		{name: "weight 0 in a pool", options: "scheduler: sh, pool: web,", verdict: Verdict{State: Up}, want: "sh-fallback"},
 		{name: "idle", options: "scheduler: mh,", verdict: Verdict{State: Up, Portion: Portion{Given: true}}, weight: 1, want: "mh-fallback"},
 		{name: "provisional", options: "scheduler: sh,", verdict: Verdict{State: Down, Provisional: true}, weight: 1, want: "sh-fallback"},

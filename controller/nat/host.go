@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // recordFile is written to the data directory at the first start. Stored state without it is from a release up to 0.10.
@@ -142,7 +143,7 @@ const onlyGlobal = "a kernel before Linux 6.17 only forwards IPv6 for all interf
 func commands(missing []string) string {
 	var list []string
 	for _, setting := range missing {
-		list = append(list, "sysctl -w "+setting)
+		list = append(list, "sysctl -w "+quoting.Shell(setting))
 	}
 	return "run " + strings.Join(list, " && ") + ", and add the same settings to /etc/sysctl.d; or set gateway: true under director:"
 }

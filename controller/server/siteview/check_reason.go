@@ -81,8 +81,11 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause healthcheck.C
 	case slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.SendsBackslash() }):
 		return "if the backslash in send begins an escape, write the udp check with steps: [{send: ..., expect: ...}]"
 	case cause == healthcheck.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute && !v.hasVIP(svc, r):
-		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo, so run there: "+
-			"drover doctor --role realserver", r.Addr, svc.VIP())
+		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo or have an ipvlan interface, so "+
+			"run there: drover doctor --role realserver", r.Addr, svc.VIP())
+	case cause == healthcheck.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute:
+		return fmt.Sprintf("run drover doctor on %s, which has %s but does not reply there: its firewall may drop the packets, and an "+
+			"ipvlan interface never receives them; if it is slow, raise the timeout of the check", r.Name, svc.VIP())
 	}
 	return checkAdvice(checks.Kind(last.Type), cause, r.Name) + "; drover checks shows the probes"
 }

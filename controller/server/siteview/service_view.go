@@ -303,7 +303,13 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	}
 	d.LastCheck = v.local.lastCheck(r.DestKey)
 	member := a != nil && a.agent.InPool(svc.Pool) && a.name == r.Name
-	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
+	if v.isReplica(svc, r) {
+		d.Drain = nil // the controller follows every server with weight 0 like a drain
+		d.Reasons = append(d.Reasons, api.Reason{Source: "specification", Code: api.ReasonIdle,
+			Text: "has weight 0, because another server gets all clients", Change: "after its promotion, swap the weights of the two"})
+	} else {
+		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
+	}
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
 	}
@@ -391,6 +397,14 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 		d.State = admin.Drained
 	}
 	return progress
+}
+
+// isReplica reports whether a real server has weight 0 in a service with a single writer.
+func (v *view) isReplica(svc *spec.Service, r *spec.RealServer) bool {
+	if r.Weight != 0 || r.Drain.On || svc.Pool == "" {
+		return false
+	}
+	return slices.ContainsFunc(v.base.Services, func(written spec.Service) bool { return written.Key == svc.Key && written.HasSingleWriter() })
 }
 
 // whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is

@@ -222,8 +222,10 @@ func TestMayLackVIP(t *testing.T) {
 	svc := &f.Spec.Services[0]
 	const rise = "check that 192.0.2.10 is running, and that its firewall accepts the directors; " +
 		"if it is slow, raise the timeout of the check; drover checks shows the probes"
-	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo, so run there: " +
-		"drover doctor --role realserver"
+	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo or have an ipvlan interface, " +
+		"so run there: drover doctor --role realserver"
+	const dropped = "run drover doctor on 192.0.2.10, which has 192.0.2.1 but does not reply there: its firewall may drop the packets, " +
+		"and an ipvlan interface never receives them; if it is slow, raise the timeout of the check"
 	agent := func(state string, ready bool) []agentView {
 		return []agentView{{"web1", state, time.Time{},
 			&gossip.Agent{Address: svc.RealServers[0].Addr, VIPs: []gossip.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
@@ -236,7 +238,7 @@ func TestMayLackVIP(t *testing.T) {
 		{healthcheck.CauseTimeoutAtVIP, nil, lacks},
 		{healthcheck.CauseTimeoutAtVIP, agent("alive", false), lacks},
 		{healthcheck.CauseHostGone, agent("failed", true), "start 192.0.2.10, or restore its network"},
-		{healthcheck.CauseTimeoutAtVIP, agent("alive", true), rise},
+		{healthcheck.CauseTimeoutAtVIP, agent("alive", true), dropped},
 		{healthcheck.CauseTimeout, nil, rise},
 		{healthcheck.CauseRefused, nil, "start the program that serves port 80 on 192.0.2.10, or have it listen on 192.0.2.1 too; " +
 			"drover checks shows the probes"},
