@@ -39,17 +39,24 @@ func (f *File) unmatchedReason(r *Route) string {
 
 // hides reports whether r matches everything that other matches, as far as the conditions show.
 func (r *Route) hides(other *Route) bool {
-	return r.WithoutTLS == other.WithoutTLS &&
-		excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
-		covers(r.Clients, other.Clients, prefixCovers) &&
-		covers(r.ServerNames, other.ServerNames, Host.covers) &&
-		r.coversServerNameRegexp(other) &&
-		covers(r.ALPN, other.ALPN, equal) &&
-		covers(r.Hosts, other.Hosts, Host.covers) &&
-		coversPaths(r.Paths, other.Paths) &&
-		covers(r.Methods, other.Methods, equal) &&
-		r.Certificate.covers(other.Certificate) &&
-		contained(r.Headers, other.Headers) && contained(r.Cookies, other.Cookies) && contained(r.Queries, other.Queries)
+	return r.coversPlace(other) && r.coversConnection(other) && r.coversSelection(other)
+}
+
+func (r *Route) coversPlace(other *Route) bool {
+	return covers(r.Hosts, other.Hosts, Host.covers) && coversPaths(r.Paths, other.Paths) && covers(r.Methods, other.Methods, equal)
+}
+
+func (r *Route) coversConnection(other *Route) bool {
+	name := covers(r.ServerNames, other.ServerNames, Host.covers) && r.coversServerNameRegexp(other)
+	hello := name && r.WithoutTLS == other.WithoutTLS && covers(r.ALPN, other.ALPN, equal)
+	return hello && covers(r.Clients, other.Clients, prefixCovers) && r.Certificate.covers(other.Certificate)
+}
+
+// coversSelection compares the conditions on fields, the percentages and the exclusions.
+func (r *Route) coversSelection(other *Route) bool {
+	fields := contained(r.Headers, other.Headers) && contained(r.Cookies, other.Cookies) && contained(r.Queries, other.Queries)
+	share := r.Percent >= 100 || (r.Salt == other.Salt && other.Percent <= r.Percent)
+	return fields && share && excludes(r.Not, other.Not)
 }
 
 func (r *Route) coversServerNameRegexp(other *Route) bool {

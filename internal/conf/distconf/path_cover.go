@@ -11,8 +11,11 @@ func coversPaths(a, b []Path) bool {
 }
 
 func (p Path) matchesAll() bool {
+	if p.Match == Prefix {
+		return p.Value == ""
+	}
 	text, suffices := p.beginning()
-	return (p.Match == Prefix && p.Value == "") || (suffices && len(text) <= 1)
+	return suffices && len(text) <= 1
 }
 
 func (p Path) covers(other Path) bool {

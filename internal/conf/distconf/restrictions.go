@@ -12,7 +12,8 @@ func (r *Route) Rejects() bool { return r.Answer != nil && r.Answer.Status/100 =
 // Blocks reports whether the route rejects clients by the attributes of their connections, so that it also applies to tcp and tls
 // listeners. A route without any condition does not: files use it for unknown hosts, often before their routes for connections.
 func (r *Route) Blocks() bool {
-	return r.Rejects() && (len(r.Listeners)+len(r.Clients)+len(r.Not) > 0 || r.ofTLS() || r.Certificate != nil)
+	conditional := len(r.Listeners)+len(r.Clients)+len(r.Not) > 0 || r.ofTLS() || r.Certificate != nil
+	return r.Rejects() && conditional
 }
 
 // Protects reports whether the route itself rejects requests, authenticates them, or limits their rate.
