@@ -24,8 +24,8 @@ func URLText(text string) string {
 	})
 }
 
-// MapTemplate replaces the matches of an expression in a template with the results of variable, and the texts around them with those of
-// literal.
+// MapTemplate replaces the matches of an expression in a template with the results of variable, and the texts around them with the
+// results of literal.
 func MapTemplate(template string, e *regexp.Regexp, variable, literal func(string) string) string {
 	var out strings.Builder
 	end := 0
