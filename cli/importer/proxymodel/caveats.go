@@ -35,7 +35,7 @@ func (s *Site) ServesRequests() bool { return slices.ContainsFunc(s.Listeners, (
 func (s *Site) Caveats() (out []string) {
 	if s.ServesRequests() {
 		out = append(out, "a header that is too large gets 431; the limit can be 1 KiB lower than before, and is at most 64 KiB and 256 fields",
-			"paths that begin with // and other ambiguous requests get 400")
+			"paths that begin with //, other spellings of a restricted path such as /Admin, and other ambiguous requests get 400")
 	}
 	if slices.ContainsFunc(s.Listeners, (*Listener).dependsOnPath) {
 		text := "routes match and rewrite paths without their parameters (/a;b=1)"
