@@ -146,7 +146,8 @@ func TestWarnings(t *testing.T) {
 		{"VIP without service", "vips: [{address: 192.0.2.10, interface: a}, {address: 192.0.2.11, interface: a}]\nservices: [{address: 192.0.2.10, port: 80, real_servers: []}]\n",
 			""},
 		{"VIP, and a mark that may be for it", head + "services: [{fwmark: 1, real_servers: []}]\n", ""},
-		{"mh, weight 0", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, weight: 0}]}]\n", ""},
+		{"mh, weight 0",
+			head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, weight: 0}]}]\n", ""},
 		{"sh, threshold", head + "services: [{address: 192.0.2.10, port: 80, scheduler: sh, real_servers: [{address: 10.0.0.1, upper_threshold: 5}]}]\n",
 			`f.yaml:3:55: services[0]: scheduler sh drops connections of clients whose server is above its upper_threshold: ` +
 				`set scheduler_flags: [sh-fallback]`},

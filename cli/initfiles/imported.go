@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/api/sysctls"
 	"github.com/drover-lb/drover/internal/quoting"
 	"github.com/drover-lb/drover/internal/textfile"
 	"github.com/drover-lb/drover/ipvs"
@@ -159,6 +160,15 @@ func (m *Import) voterBehindGateway(c *Cluster) []string {
 	return nil
 }
 
+// globalForwarding returns a warning if the import has NAT. The old setup forwarded for the whole host, perhaps by a script that ends now.
+func (m *Import) globalForwarding() []string {
+	if len(sysctls.NATServers(&m.Spec)) == 0 {
+		return nil
+	}
+	return []string{"the directors only enable forwarding for the replies of NAT servers. If these reach other networks through them, " +
+		"keep forwarding enabled in /etc/sysctl.d, or set gateway: true under director: in each director.yaml."}
+}
+
 // Warnings returns what the operator must check before the files of c replace the imported setup.
 func (m *Import) Warnings(c *Cluster) (out []string) {
 	if len(m.Spec.VIPs) == 0 {
@@ -181,7 +191,7 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
 			"Remove these with ip link delete just before drover apply, or two hosts will have the addresses after a failover.")
 	}
-	out = slices.Concat(out, m.hostSpecific(c), c.pairWarnings(), m.voterBehindGateway(c))
+	out = slices.Concat(out, m.hostSpecific(c), c.pairWarnings(), m.voterBehindGateway(c), m.globalForwarding())
 	for _, a := range m.peers {
 		if !c.hasDirector(a) {
 			out = append(out, fmt.Sprintf("keepalived also uses %s. Unless that is a director's host, stop keepalived there first.", a))

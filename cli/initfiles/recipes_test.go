@@ -110,3 +110,16 @@ func TestPairWithOneServer(t *testing.T) {
 		}
 	}
 }
+
+func TestImportWithNATNamesTheGateway(t *testing.T) {
+	for forwarding, want := range map[string]bool{"masquerade": true, "direct": false} {
+		const text = "{vips: [10.0.0.100], services: [{address: 10.0.0.100, port: 80, forwarding: %s, real_servers: [10.0.1.5]}]}"
+		m, err := ParseImport("site.yaml", fmt.Appendf(nil, text, forwarding))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(m.Warnings(&Cluster{Directors: pair, Import: m})); strings.Contains(got, "gateway: true") != want {
+			t.Errorf("%s: got %s", forwarding, got)
+		}
+	}
+}

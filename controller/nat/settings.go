@@ -68,7 +68,10 @@ func (s *Settings) Needed(view health.View, refresh bool) (out []sysctls.Setting
 	global4, _ := s.host.read(sysctls.Forwarding4)
 	global6, _ := s.host.read(sysctls.Forwarding6)
 	servers := slices.DeleteFunc(slices.Clone(s.servers), func(x sysctls.NATServer) bool {
-		return (x.Addr.Is4() && global4 == "1") || (x.Addr.Is6() && global6 == "1")
+		if x.Addr.Is4() {
+			return global4 == "1"
+		}
+		return global6 == "1"
 	})
 	s.followRoutes(servers, view, refresh)
 	byKey := make(map[string]sysctls.Setting)
