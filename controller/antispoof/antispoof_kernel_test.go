@@ -139,6 +139,11 @@ func TestProgram(t *testing.T) {
 	for n := range 1500 {
 		addresses = append(addresses, netip.AddrFrom4([4]byte{10, byte(n / 100), 0, byte(n%100*2 + 50)}))
 	}
+	withoutEthernet, err := newProgram(addresses).Load(tcfilter.OwnSources.Name, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	withoutEthernet.Close()
 	in, err := newProgram(addresses).Load(tcfilter.OwnSources.Name, true)
 	if err != nil {
 		t.Fatal(err)
