@@ -32,7 +32,7 @@ routes: [{host: %s, answer: 200}]`, dir, at.Port(), server, name))
 		t.Fatal(err)
 	}
 	out, err := api.ReplaceAccounts.Call(t.Context(), d, struct{}{})
-	if err != nil || len(out.Directories) != 1 || updates.Load() != 1 {
+	if err != nil || len(out.Directories) != 1 || updates.Load() == 0 { // pebble rejects some nonces, so there can be several
 		t.Fatalf("%+v after %d updates of accounts: %v", out, updates.Load(), err)
 	}
 	if _, err := api.RetryCertificates.Call(t.Context(), d, api.RetryOrders{Name: name, Force: true}); err != nil {
