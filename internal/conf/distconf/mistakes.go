@@ -2,6 +2,7 @@ package distconf
 
 import (
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -46,8 +47,38 @@ func (f *Field) forwarded() bool {
 	return strings.HasPrefix(name, "x-forwarded-") || name == "forwarded"
 }
 
-// withoutSlash matches a regular expression that requires a letter or digit at the beginning.
-var withoutSlash = regexp.MustCompile(`^\^\w[^|?*{][^|]*$`)
+// anchor matches a ^ that is neither escaped nor the negation of a class.
+var anchor = regexp.MustCompile(`(^|[(|:)])\^`)
+
+// lacksSlash reports whether an expression is anchored to the beginning of a path, and requires something other than a slash there.
+func lacksSlash(e *regexp.Regexp) bool {
+	tree, err := syntax.Parse(e.String(), syntax.Perl)
+	if err != nil {
+		return false
+	}
+	program, err := syntax.Compile(tree.Simplify())
+	return err == nil && !mayBeginWithSlash(program, uint32(program.Start), false, map[uint32]bool{})
+}
+
+// mayBeginWithSlash follows a program from an instruction to its first character. anchored is set after a ^.
+func mayBeginWithSlash(p *syntax.Prog, at uint32, anchored bool, seen map[uint32]bool) bool {
+	if seen[at] {
+		return !anchored
+	}
+	seen[at] = true
+	switch i := &p.Inst[at]; i.Op {
+	case syntax.InstAlt, syntax.InstAltMatch:
+		return mayBeginWithSlash(p, i.Out, anchored, seen) || mayBeginWithSlash(p, i.Arg, anchored, seen)
+	case syntax.InstCapture, syntax.InstNop:
+		return mayBeginWithSlash(p, i.Out, anchored, seen)
+	case syntax.InstEmptyWidth:
+		return mayBeginWithSlash(p, i.Out, anchored || syntax.EmptyOp(i.Arg) == syntax.EmptyBeginText, seen)
+	case syntax.InstRune, syntax.InstRune1:
+		return !anchored || i.MatchRune('/')
+	default:
+		return true
+	}
+}
 
 // correctPaths reports the paths of a route that have the wildcards of other proxies, or lack their first slash. If there are any, it
 // leaves only them in route.Paths, in a form that matches what was meant.
@@ -63,8 +94,8 @@ func correctPaths(r *conf.Reader, list oneOrMore[rawPath], route *Route) bool {
 				fix = "{regexp: '" + p.Value + "'}"
 			}
 			r.Unenforceable(w.Pos, "path", "%q matches only an asterisk, so the restriction would not apply: write %s", text, fix)
-		case p.Match == Regexp && withoutSlash.MatchString(p.Value):
-			p = regexpPath("^/" + p.Value[1:])
+		case p.Match == Regexp && lacksSlash(p.Regexp):
+			p = withSlash(p)
 			r.Unenforceable(w.Pos, "path", "%q can never match, because a path begins with a slash: write %s", w.V.Regexp.Text, p.Value)
 		default:
 			continue
@@ -75,8 +106,21 @@ func correctPaths(r *conf.Reader, list oneOrMore[rawPath], route *Route) bool {
 	return meant != nil
 }
 
-// globPath returns the condition for a path in which an asterisk stands for any text.
+// withSlash returns the condition for a regular expression with a slash after each anchor.
+func withSlash(p Path) Path {
+	text := anchor.ReplaceAllString(p.Value, "${1}^/")
+	if _, err := regexp.Compile(text); err != nil {
+		return p
+	}
+	return regexpPath(text)
+}
+
+// anyText has the ways in which other programs write "any text".
+var anyText = regexp.MustCompile(`\(\.\*\)|\.\*|\*+`)
+
+// globPath returns the condition for a path in which asterisks stand for any text.
 func globPath(p Path) Path {
+	p.Value = strings.TrimSuffix(anyText.ReplaceAllString(p.Value, "*"), "$")
 	if prefix, ok := strings.CutSuffix(p.Value, "/*"); ok && !strings.Contains(prefix, "*") {
 		return Path{Match: Prefix, Value: prefix}
 	}
