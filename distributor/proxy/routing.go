@@ -56,7 +56,7 @@ func (x *exchange) misdirected() bool {
 // rewrite is the step that sets the target for the real server. Placeholders still refer to the original one, so no later step may wait.
 func (x *exchange) rewrite() verdict {
 	rt := x.route
-	if rt.Pool < 0 || rt.StripPrefix == "" && rt.AddPrefix == "" && rt.Rewrites == nil {
+	if rt.Pool < 0 || !rt.ChangesPath() {
 		return proceed
 	}
 	e, ok := x.evaluate(func(q *route.Request, _ *site, rt *distconf.Route, space []byte) (e evaluation) {

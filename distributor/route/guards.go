@@ -100,7 +100,7 @@ func (b *guardBuilder) build(listener int) *guards {
 		}
 	}
 	g.paths, g.respelled, g.names = newGuardList(paths), newGuardList(respelled), newGuardList(names)
-	if g.listener.ClientAuth == nil {
+	if auth := g.listener.ClientAuth; auth == nil || auth.Optional {
 		g.certified = b.certified
 	}
 	if len(paths)+len(names)+len(g.exclusions)+len(g.certified) == 0 {
@@ -137,7 +137,7 @@ func (g *guards) check(t *Table, r *Request, path []byte, route int) Refusal {
 	if !secure && (len(taken.Listeners) > 0 || isChallenge(r.path)) { // the file states that this listener serves it
 		return None
 	}
-	if len(taken.Listeners) == 0 && anyHost(g.certified, r.host) && g.listener.ClientAuthFor(r.host) == nil {
+	if len(taken.Listeners) == 0 && anyHost(g.certified, r.host) && g.unverified(r) {
 		return OtherListener
 	}
 	switch {
@@ -149,16 +149,52 @@ func (g *guards) check(t *Table, r *Request, path []byte, route int) Refusal {
 	return OtherListener
 }
 
+// unverified reports whether a request has no certificate, and the listener has no setting for its host that would allow that.
+func (g *guards) unverified(r *Request) bool {
+	presented := r.Certificate != nil && !r.Certificate.Matches(&distconf.CertificateCondition{Absent: true})
+	return !presented && g.listener.ClientAuthFor(r.host) == g.listener.ClientAuth
+}
+
+// limited returns the route whose limits another spelling of the path would meet, if it can serve the request as well, and otherwise the
+// given one. Unlike a password, a limit is no reason to reject /Login or /login/, which may be the application's own spelling.
+func (g *guards) limited(t *Table, r *Request, path []byte, route int) int {
+	if !g.paths.precedes(route) {
+		return route
+	}
+	candidates := g.candidates(path)
+	if !candidates.precedes(route) {
+		return route
+	}
+	taken := &t.routes[route]
+	for _, spelling := range r.spellings(path) {
+		i := candidates.first(r, spelling)
+		if i < 0 || i >= route {
+			continue
+		}
+		meant := &t.routes[i]
+		alike := meant.Pool == taken.Pool && !meant.ChangesPath() && !taken.ChangesPath()
+		if alike && g.listener.EvadesLimits(taken, meant) && !g.listener.Evades(meant, taken) {
+			return i
+		}
+	}
+	return route
+}
+
+// candidates returns the restrictions that another spelling of a path could meet.
+func (g *guards) candidates(path []byte) *guardList {
+	if isCanonical(path) {
+		return &g.respelled
+	}
+	return &g.paths
+}
+
 // respells reports whether another spelling of the path would meet a restriction that the route lacks.
 func (g *guards) respells(t *Table, r *Request, path []byte, route int) bool {
 	excludes := len(t.routes[route].Not) > 0 && g.exclusions[route] != nil
 	if !excludes && !g.paths.precedes(route) {
 		return false
 	}
-	candidates := &g.paths
-	if isCanonical(path) {
-		candidates = &g.respelled
-	}
+	candidates := g.candidates(path)
 	if !excludes && !candidates.precedes(route) {
 		return false
 	}

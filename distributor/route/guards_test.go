@@ -35,7 +35,7 @@ func parseSite(t *testing.T, listeners, pools, routes string) *distconf.File {
 }
 
 // expect checks outcomes, which are separated by commas. Each has the form "[WORD ...] OUTCOME". A word is a path, :PORT, a client
-// address, host=NAME, sni=NAME, cert or notls. An outcome is a pool, with +auth if it needs a password, or a status.
+// address, host=NAME, sni=NAME, cert or notls. An outcome is a pool, with +auth or +limit if it has that, or a status.
 func expect(t *testing.T, f *distconf.File, outcomes string) {
 	t.Helper()
 	table := New(f)
@@ -53,6 +53,8 @@ func expect(t *testing.T, f *distconf.File, outcomes string) {
 			got = f.Pools[f.Routes[i].Pool].Name
 			if p := f.Routes[i].Policy; p != nil && p.BasicAuth != nil && p.BasicAuth.Required() {
 				got += "+auth"
+			} else if p != nil && p.RateLimit != nil {
+				got += "+limit"
 			}
 		}
 		if got != words[len(words)-1] {
@@ -111,7 +113,16 @@ func TestNoWayAroundARestriction(t *testing.T) {
 		{both, "{path: /admin, not: {client: 10.0.0.0/8}, answer: 403}" + rest, "/Admin 400, 10.0.0.1 /Admin app"},
 		{both, "{host: admin.test, path: /admin, answer: 403}" + rest, "/Admin app, host=admin.test /Admin 400"},
 		{both, "{path: /static, pool: admin}, {path: /upload, max_body_size: 0, pool: admin}" + rest, "/Static app, /Upload app"},
-		{both, "{path: /login, rate_limit: 1/m, pool: app}" + rest, "/Login 400"},
+		{both, "{path: /login, rate_limit: 1/m, pool: app}" + rest, "/Login app+limit, /login./x app+limit, /Logout app"},
+		{both, "{path: {exact: /login}, rate_limit: 1/m, pool: app}" + rest, "/login/ app+limit, /login/x app"},
+		{both, "{path: /login, rate_limit: 1/m, pool: admin}" + rest, "/Login app"},
+		{both, "{path: /login, rate_limit: 1/m, strip_prefix: /login, pool: app}" + rest, "/Login app"},
+		{both, "{path: /login, rate_limit: 1/m, pool: app}, {add_prefix: /v1, pool: app}", "/Login app"},
+		{both, "{path: /login, rate_limit: 1/m, pool: app}, {basic_auth: u, pool: app}", "/Login app+auth"},
+		{both, "{path: /Login, pool: app}, {path: /login, rate_limit: 1/m, pool: app}", "/Login app"},
+		{"{address: 127.0.0.1, port: 443, protocol: https, " + certificates + ", client_auth: {ca: all, mode: optional}}, " +
+			"{address: 127.0.0.1, port: 444, protocol: https, " + staffOnly, "{pool: app}",
+			":443 host=admin.test 403, :443 host=admin.test cert app, :443 app"},
 		{both, "{path: /api, basic_auth: u, pool: admin}, {basic_auth: u, pool: app}", "/API app+auth"},
 		{both, "{path: /api, basic_auth: admins, pool: app}, {basic_auth: u, pool: app}", "/API 400"},
 		{both, "{not: {path: /admin}, pool: app}", "/admin 404, /Admin 400, /About app"},

@@ -12,7 +12,7 @@ import (
 // fails if a rewrite results in an invalid path, or in one in which any server could find dot segments, because such a path could leave its
 // intended directory.
 func (r *Request) AppendTarget(dst []byte, to *distconf.Route) (_ []byte, stripped, ok bool) {
-	if to.StripPrefix == "" && to.AddPrefix == "" && to.Rewrites == nil || len(r.path) == 0 || r.path[0] != '/' {
+	if !to.ChangesPath() || len(r.path) == 0 || r.path[0] != '/' {
 		return append(dst, r.Target...), false, true
 	}
 	for i := range to.Rewrites {

@@ -18,8 +18,8 @@ import (
 
 // texts returns words that mean something to shells or to YAML, and seeded combinations of them.
 func texts() []string {
-	pieces := strings.Fields(`null NULL Null ~ true No y 0 010 1e3 0x1f .inf .nan - -- --- ... ? : , [ ] { } # & * ! | > < << ' " % @ \ \n = + ; ` +
-		"` $HOME $(id) a web /bin/sh é 😀 a.b _ ( )")
+	pieces := strings.Fields(`null NULL Null ~ true No y 0 010 1e3 0x1f .inf .nan - -- --- ... ? : , [ ] { } # & * ! | > < << ' " % @ \ \n ` +
+		"= + ; ` $HOME $(id) a web /bin/sh é 😀 a.b _ ( )")
 	pieces = append(pieces, " ", "  ", "\t", "\n", "\r", "\r\n", "\x1b[8m", "\x7f", "\u0085", "\u009b", "\u00a0", "\u2028", "\ufeff", "\ufffd")
 	out, random := append([]string{""}, pieces...), rand.New(rand.NewPCG(1, 2))
 	for range 3000 {

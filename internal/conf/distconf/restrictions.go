@@ -68,13 +68,24 @@ func (l *Listener) policyOf(r *Route) (p Policy) {
 	return p
 }
 
-// Evades reports whether a request that takes a route reaches a server without a check that the route meant would make.
+// Evades reports whether a request that takes a route reaches a server without a check of access that the route meant would make.
 func (l *Listener) Evades(taken, meant *Route) bool {
 	if taken.Pool < 0 || meant.Rejects() {
 		return taken.Pool >= 0
 	}
 	have, want := l.policyOf(taken), l.policyOf(meant)
-	return !have.checksUsersOf(&want) || !have.asksServiceOf(&want) || !have.keepsLimitsOf(&want)
+	return !have.checksUsersOf(&want) || !have.asksServiceOf(&want)
+}
+
+// EvadesLimits is like [Listener.Evades] for the limits on rates and bodies.
+func (l *Listener) EvadesLimits(taken, meant *Route) bool {
+	have, want := l.policyOf(taken), l.policyOf(meant)
+	return taken.Pool >= 0 && !have.keepsLimitsOf(&want)
+}
+
+// ChangesPath reports whether the servers of the route can get another path than the client has sent.
+func (r *Route) ChangesPath() bool {
+	return r.StripPrefix != "" || r.AddPrefix != "" || r.Rewrites != nil
 }
 
 func (p *Policy) checksUsersOf(want *Policy) bool {
@@ -116,8 +127,8 @@ func (l *Listener) CertificateHosts() (out []Host) {
 // RestrictsPaths reports whether access through a listener depends on the path of a request.
 func (f *File) RestrictsPaths(listener int) bool {
 	l := &f.Listeners[listener]
-	exceptions := false // an earlier route forwards some paths
-	open := true        // and a later one forwards the others
+	exceptions := false      // an earlier route forwards some paths
+	partly := map[int]bool{} // the pools that only get some paths
 	for i := range f.Routes {
 		r := &f.Routes[i]
 		if !f.Fits(r, listener) {
@@ -130,11 +141,17 @@ func (f *File) RestrictsPaths(listener int) bool {
 		if differs && (r.testsPath() || exceptions) {
 			return true
 		}
-		if r.Pool >= 0 {
-			exceptions, open = exceptions || r.testsPath(), !r.testsPath()
+		switch {
+		case r.Pool < 0:
+		case r.testsPath():
+			exceptions, partly[r.Pool] = true, true
+		case len(r.Hosts)+len(r.ServerNames) == 0: // the paths only select a pool
+			clear(partly)
+		default:
+			delete(partly, r.Pool)
 		}
 	}
-	return !open
+	return len(partly) > 0
 }
 
 func (r *Route) testsPath() bool {

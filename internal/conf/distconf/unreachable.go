@@ -127,7 +127,7 @@ func (f *File) bypasses(first, r *Route, listener int, closure bool) bool {
 	if r.Rejects() {
 		return r.restricts() && (!closure || r.hasPlace())
 	}
-	if f.Listeners[listener].Evades(first, r) {
+	if l := &f.Listeners[listener]; l.Evades(first, r) || l.EvadesLimits(first, r) {
 		return true
 	}
 	anybody := *r
