@@ -39,7 +39,9 @@ func isPlainYAML(s string) bool {
 }
 
 // escapedInYAML reports whether YAML or a terminal could take a character for something other than text.
-func escapedInYAML(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("\u2028\u2029\ufeff\ufffe\uffff", r) }
+func escapedInYAML(r rune) bool {
+	return unicode.IsControl(r) || strings.ContainsRune("\u2028\u2029\ufeff\ufffe\uffff", r)
+}
 
 var shortEscapes = map[rune]string{'\n': `\n`, '\r': `\r`, '\t': `\t`}
 
