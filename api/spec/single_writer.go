@@ -7,13 +7,12 @@ func IsDatabasePort(port uint16) bool {
 	return slices.Contains([]uint16{389, 636, 1433, 1521, 3306, 5432, 6432, 27017}, port)
 }
 
-// HasSingleWriter reports whether s, as written, gives the clients of its pool to one listed server, like the result of drover init
+// HasSingleWriter reports whether s is a database that gives the clients of its pool to one listed server, like the result of drover init
 // --writes one. Its servers with weight 0 are replicas: they are not out for maintenance, and stay so after a drain.
 func (s *Service) HasSingleWriter() bool {
 	writers := 0
 	for i := range s.RealServers {
 		writers += int(min(s.RealServers[i].Weight, 1))
 	}
-	chosen := len(s.RealServers) > 1 || IsDatabasePort(s.Port)
-	return s.Pool != "" && writers == 1 && chosen
+	return s.Pool != "" && writers == 1 && IsDatabasePort(s.Port)
 }

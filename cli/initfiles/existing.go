@@ -31,6 +31,7 @@ type existingNode struct {
 	options   *clusterconf.Options // Name is "" if the node uses its host name
 	text      string
 	pools     []string
+	weight    uint32 // of an agent
 }
 
 // Set is a directory that drover init has written, possibly with later edits.
@@ -108,7 +109,7 @@ func (n *existingNode) parse(path string) error {
 		if err != nil {
 			return err
 		}
-		n.options, n.pools = f.Cluster, f.AllPools()
+		n.options, n.pools, n.weight = f.Cluster, f.AllPools(), f.Weight
 	default:
 		f, err := distconf.Parse(path, content)
 		if err != nil {

@@ -237,7 +237,7 @@ func (c *Cluster) Hosts(key string) []Host {
 		if c.Import != nil {
 			agent(s, c.Import.agentKeys(s.Address))
 		} else {
-			agent(s, c.poolKey())
+			agent(s, c.agentKeys())
 		}
 	}
 	for _, w := range c.Witnesses {

@@ -58,6 +58,8 @@ func (c *Cluster) checkWrites() error {
 		return errors.New("a database with several servers needs --writes one or --writes all")
 	case c.Writes != "" && !c.hasNewTCPService():
 		return errors.New("--writes is for the TCP service of a new site: remove it")
+	case c.hasOneWriter() && !c.isDatabase():
+		return fmt.Errorf("--writes one is for the usual ports of databases, not %d: name only the writer in --servers", c.Port)
 	case c.hasOneWriter() && c.mixesFamilies():
 		return errors.New("--writes one needs virtual IPs and real servers of the same address family")
 	}
@@ -84,6 +86,17 @@ func (c *Cluster) memberKeys() []string {
 			fmt.Sprintf("{name: %s, address: %s, weight: %d}", quoting.YAML(n.Name), quoting.YAML(n.Address.String()), weight))
 	}
 	return append(keys, "real_servers: ["+strings.Join(servers, ", ")+"]")
+}
+
+// noOwnWeight is the line of an agent's file with which its server only gets clients while the service lists it with a weight.
+const noOwnWeight = "\nweight: 0 # site.yaml names the server that gets the writes"
+
+// agentKeys returns the lines with which an agent joins the pool.
+func (c *Cluster) agentKeys() string {
+	if c.hasOneWriter() {
+		return c.poolKey() + noOwnWeight
+	}
+	return c.poolKey()
 }
 
 // writesAdvice describes which servers get the clients; "" unless that is a choice.
@@ -124,12 +137,18 @@ func (s *Set) weightKey(host netip.Addr, pools []string) (string, error) {
 		member := agent != nil && slices.Contains(agent.pools, svc.Pool)
 		joins := slices.Contains(pools, svc.Pool) && !member
 		switch {
-		case listed || !joins || !svc.HasSingleWriter():
+		case listed || !joins:
+		case !svc.HasSingleWriter() || s.hasOwnWeights(svc.Pool):
 		case agent != nil || len(pools) > 1:
 			return "", fmt.Errorf("only one server of service %s may get writes: first add %s to its real_servers with weight 0", svc.Name, host)
 		default:
-			return "\nweight: 0 # site.yaml names the server that gets the writes", nil
+			return noOwnWeight, nil
 		}
 	}
 	return "", nil
+}
+
+// hasOwnWeights reports whether an agent of a pool has a weight, so that the service does not choose a single writer.
+func (s *Set) hasOwnWeights(pool string) bool {
+	return slices.ContainsFunc(s.nodes, func(n *existingNode) bool { return n.weight > 0 && slices.Contains(n.pools, pool) })
 }

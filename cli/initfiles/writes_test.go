@@ -49,7 +49,7 @@ func TestWrites(t *testing.T) {
 	}{
 		{5432, 3, "", "refused"}, {3306, 2, "", "refused"}, {389, 2, "", "refused"}, {636, 2, "", "refused"}, {27017, 2, "", "refused"},
 		{5432, 1, "", "1"}, {80, 2, "", "11"},
-		{5432, 3, WritesOne, "100"}, {3306, 2, WritesOne, "10"}, {9000, 2, WritesOne, "10"}, {3306, 3, WritesAll, "111"},
+		{5432, 3, WritesOne, "100"}, {3306, 2, WritesOne, "10"}, {9000, 2, WritesOne, "refused"}, {3306, 3, WritesAll, "111"},
 		{6379, 1, "", "1"}, {6379, 2, "", "11 by role, fo"}, {6379, 3, "", "111 by role, wlc"}, {6379, 3, WritesOne, "111 by role, wlc"},
 		{6379, 3, WritesAll, "111"},
 	} {
@@ -86,7 +86,7 @@ func TestAddedServerGetsNoWrites(t *testing.T) {
 	for _, tc := range []struct {
 		c    *Cluster
 		want uint32
-	}{{database(5432, 1, ""), 0}, {database(9000, 2, WritesOne), 0}, {database(5432, 2, WritesAll), 1}} {
+	}{{database(5432, 1, ""), 0}, {database(3306, 2, WritesOne), 0}, {database(5432, 2, WritesAll), 1}} {
 		root := t.TempDir()
 		for _, h := range tc.c.Hosts(strings.Repeat("A", 43) + "=") {
 			for name, text := range h.Files {
@@ -107,6 +107,17 @@ func TestAddedServerGetsNoWrites(t *testing.T) {
 		err = set.AddServer(Node{Address: netip.MustParseAddr("10.0.0.22")}, []string{"web", "other"})
 		if (err != nil) != (tc.want == 0) {
 			t.Errorf("%+v: with two pools, got %v", tc.c, err)
+		}
+	}
+}
+
+func TestServerThatIsNoLongerListedGetsNoWrites(t *testing.T) {
+	for writes, want := range map[string]bool{WritesOne: true, WritesAll: false} {
+		for _, h := range database(5432, 2, writes).Hosts("key") {
+			text, agent := h.Files[agentFile]
+			if agent && strings.Contains(text, "pool:") && strings.Contains(text, "\nweight: 0") != want {
+				t.Errorf("--writes %s:\n%s", writes, text)
+			}
 		}
 	}
 }
