@@ -1,12 +1,6 @@
 package proxymodel
 
-import (
-	"regexp"
-	"slices"
-)
-
-// withoutSlash matches the expression of a path that must begin with a letter or digit, and so matches no request.
-var withoutSlash = regexp.MustCompile(`^\^\w[^|?*{][^|]*$`)
+import "slices"
 
 // withoutDeadValues removes those paths and names of a restriction that can never match, because a distributor rejects a file that has
 // them. They have no effect in the old proxy either. ok is false if the rule is left without any.
@@ -21,9 +15,6 @@ func (r Rule) withoutDeadValues(earlier Rules, index *ruleIndex) (_ Rule, ok boo
 			continue
 		}
 		live := slices.DeleteFunc(slices.Clone(a.Values), func(v Value) bool {
-			if a.Key == KeyPath && withoutSlash.MatchString(v.Expression()) {
-				return true
-			}
 			term := r.withValues(i, v).literals()
 			forwards := func(e Rule) bool { return e.Pool != "" && termImplies(term, e.literals()) }
 			return len(a.Values) > 1 && slices.ContainsFunc(earlier.at(index.implied(term, true)), forwards)

@@ -74,7 +74,7 @@ func mayBeginWithSlash(p *syntax.Prog, at uint32, anchored bool, seen map[uint32
 	case syntax.InstEmptyWidth:
 		return mayBeginWithSlash(p, i.Out, anchored || syntax.EmptyOp(i.Arg) == syntax.EmptyBeginText, seen)
 	case syntax.InstRune, syntax.InstRune1:
-		return !anchored || i.MatchRune('/')
+		return !anchored || i.MatchRune('/') || i.MatchRune('*') // OPTIONS *
 	default:
 		return true
 	}

@@ -9,7 +9,7 @@ func TestLacksSlash(t *testing.T) {
 	for text, want := range map[string]bool{
 		"^admin": true, "^(admin|x)": true, "^a|^b": true, "(?i)^[a-z]+": true, `^\w*x`: true,
 		"admin": false, "^/admin": false, "^/?admin": false, "^a|b": false, "^a|^/b": false, "^.admin": false, "^a*": false, "(^|/)a": false,
-		`^[^a]`: false, "(?m)^a": false, "(^|)a": false,
+		`^[^a]`: false, `^[^/]`: false, `^\*$`: false, "(?m)^a": false, "(^|)a": false,
 	} {
 		if got := lacksSlash(regexp.MustCompile(text)); got != want {
 			t.Errorf("%s: got %t", text, got)
