@@ -71,8 +71,15 @@ func (x *followed[T]) reread(log *slog.Logger) bool {
 		return false
 	}
 	v, err := x.read()
-	if err != nil && x.applyInvalid(v, err) {
+	if failed, effect := x.failed, x.effect; err != nil && x.applyInvalid(v, err) {
 		x.stamps = now
+		_, unreadable := errors.AsType[*fs.PathError](err)
+		if unreadable { // the cause may pass without a change of the file
+			x.stamps = nil
+		}
+		if unreadable && x.failed == failed && x.effect == effect {
+			return false
+		}
 		log.Error("changed file is invalid", "path", x.paths[0], "effect", x.effect, "error", err)
 		return true
 	}

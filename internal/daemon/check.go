@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/conf/keyring"
+	"github.com/drover-lb/drover/internal/quoting"
 )
 
 const storedFix = "the stored specification has restrictions that cannot be enforced, so a restart would close what they protect: " +
@@ -17,6 +18,7 @@ const storedFix = "the stored specification has restrictions that cannot be enfo
 
 // check validates a file. It prints the summary of [Command.Check] only if the daemon can start with the file on this host.
 func (d *Command) check(path string, strict bool, stdout, stderr io.Writer) error {
+	stdout, stderr = quoting.TerminalWriter{To: stdout}, quoting.TerminalWriter{To: stderr}
 	var summary bytes.Buffer
 	if err := d.Check(path, &summary, stderr); err != nil {
 		return err

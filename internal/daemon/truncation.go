@@ -10,11 +10,12 @@ import (
 	"github.com/drover-lb/drover/internal/textfile"
 )
 
-// hasEnd reports whether a file ends with a newline, or is a JSON object, of which a part is never valid.
-func hasEnd(path string) bool {
+// hasEnd reports whether a file ends with a newline, or is a JSON object, of which a part is never valid. It returns previous for a
+// file that cannot be read, which the reload reports.
+func hasEnd(path string, previous bool) bool {
 	b, err := conf.ReadFile(path)
 	if err != nil {
-		return true // the reload reports the error
+		return previous
 	}
 	b = textfile.DecodeAny(b)
 	return bytes.HasSuffix(b, []byte("\n")) || bytes.HasPrefix(b, []byte("{"))
@@ -36,7 +37,7 @@ func fillsDisk(path string) bool {
 func checkComplete(path string, hadEnd bool) error {
 	const fix = "write the whole file again, or reload the daemon to accept it"
 	switch {
-	case hadEnd && !hasEnd(path):
+	case hadEnd && !hasEnd(path, hadEnd):
 		return fmt.Errorf("%s may be truncated, because it no longer ends with a newline: %s", path, fix)
 	case fillsDisk(path):
 		return fmt.Errorf("%s may be truncated, because its file system is full: %s", path, fix)
