@@ -127,7 +127,7 @@ func (h *Host) Problems(node string, f *spec.File) []problem.Problem {
 			Text:  node + " forwards packets between all its networks",
 			Cause: "it served NAT before its upgrade, and its real servers may reach other networks through it",
 			Fix: "if they do, set gateway: true under director: in the file of each director; otherwise set gateway: false, and turn " +
-				sysctls.Forwarding4 + " and " + sysctls.Forwarding6 + " off or reboot"})}
+				sysctls.Forwarding4 + " and " + sysctls.Forwarding6 + " off on each standby, or reboot"})}
 	}
 	missing := h.MissingForIPv6(&f.Director)
 	if !ipv6 || len(missing) == 0 {

@@ -58,9 +58,11 @@ func TestWebhookPosts(t *testing.T) {
 		}
 	}
 	var e map[string]string
-	if err := json.Unmarshal(body, &e); err != nil || got.Method != "POST" || got.URL.String() != "/x?y=z" ||
-		e["text"] != "hello &lt;!all&gt; [lab/d1]" || e["time"] != "1970-01-01T00:00:01.000000002Z" {
-		t.Errorf("%s %s: %s, %v", got.Method, got.URL, body, err)
+	if err := json.Unmarshal(body, &e); err != nil || got.Method != "POST" || got.URL.String() != "/x?y=z" {
+		t.Errorf("%s %s: %v", got.Method, got.URL, err)
+	}
+	if e["text"] != "hello &lt;!all&gt; [lab/d1]" || e["time"] != "1970-01-01T00:00:01.000000002Z" {
+		t.Errorf("got %s", body)
 	}
 }
 

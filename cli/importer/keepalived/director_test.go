@@ -56,8 +56,8 @@ func TestSyncGroupSharesTrackersAndHooks(t *testing.T) {
 	f, doc := directorFile(t, "vrrp_script s {\nscript /bin/s\n}\nvrrp_sync_group G {\ngroup {\nA\nB\n}\ntrack_script {\ns\n}\nnotify "+
 		"/bin/n\n}\n"+
 		vrrpInstance("A", 1, "")+vrrpInstance("B", 2, "")+vrrpInstance("C", 3, ""))
-	if len(f.Cluster.Trackers) != 1 || !slices.Equal(f.Cluster.Trackers[0].Groups, []string{"g"}) || len(f.RoleHooks) != 1 ||
-		!strings.Contains(doc, `groups: [g], active: [/bin/n, GROUP, G, MASTER, 0]`) || strings.Contains(doc, "not translated") {
+	shared := len(f.Cluster.Trackers) == 1 && slices.Equal(f.Cluster.Trackers[0].Groups, []string{"g"}) && len(f.RoleHooks) == 1
+	if !shared || !strings.Contains(doc, `groups: [g], active: [/bin/n, GROUP, G, MASTER, 0]`) || strings.Contains(doc, "not translated") {
 		t.Errorf("got\n%s", doc)
 	}
 }

@@ -2,8 +2,8 @@ package checks
 
 import "slices"
 
-// matchesNothing is an expression that no reply matches.
-const matchesNothing = `[^\s\S]`
+// matchesNothing is an expression that no reply matches. The status quotes it as the reason why a server is out.
+const matchesNothing = `nothing, because the expectation of this check is empty [^\s\S]`
 
 // rejectEmpty reports the keys that a check would skip because they are empty. The check keeps working without them, because failing would
 // take all servers out. One that selects a role passes on no server instead, because it would otherwise send writes to replicas.
