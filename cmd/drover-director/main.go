@@ -52,11 +52,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-realserver\\fR(8), \\fBipvsadm\\fR(8)",
 		},
-		Check:       checker.Check,
-		Obstacles:   checker.Obstacles,
-		CheckStored: checker.CheckStored,
-		Unsupported: checker.Unsupported,
-		Serve:       serve,
+		Check: checker.Check,
+		Serve: serve,
 	}
 	return c.Run(args, stdout, stderr)
 }

@@ -38,8 +38,10 @@ func TestReadme(t *testing.T) {
 	clustertest.WriteKey(t, filepath.Join(filepath.Dir(path), "cluster.key"))
 	for _, text := range doccode.ConfigurationFiles(t, "/etc/drover/director.yaml", 2) {
 		filetest.Write(t, path, text)
-		if _, warnings, err := configcheck.Describe(path, ""); err != nil || len(warnings) > 0 {
-			t.Errorf("%v %v\n%s", err, warnings, text)
+		if f, _, err := configcheck.Describe(path, ""); err != nil {
+			t.Errorf("%v\n%s", err, text)
+		} else if len(f.Warnings) > 0 {
+			t.Errorf("%v\n%s", f.Warnings, text)
 		}
 	}
 	for _, text := range doccode.ConfigurationFiles(t, "site.yaml", 1) {

@@ -41,11 +41,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8), \\fBdrover\\-realserver\\fR(8)",
 		},
-		Check:       configcheck.Check,
-		Obstacles:   configcheck.Obstacles,
-		CheckStored: server.CheckStored,
-		Unsupported: configcheck.Unsupported,
-		Serve:       func(ctx context.Context, c *cli.Context, p *daemon.Process) error { return serve(ctx, c, p, args) },
+		Check: configcheck.Checker{Stored: server.CheckStored}.Check,
+		Serve: func(ctx context.Context, c *cli.Context, p *daemon.Process) error { return serve(ctx, c, p, args) },
 	}
 	return c.Run(args, stdout, stderr)
 }

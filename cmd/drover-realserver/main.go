@@ -46,10 +46,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8)",
 		},
-		Check:       configcheck.Check,
-		Obstacles:   configcheck.Obstacles,
-		Unsupported: configcheck.Unsupported,
-		Serve:       serve,
+		Check: configcheck.Check,
+		Serve: serve,
 	}
 	return c.Run(args, stdout, stderr)
 }

@@ -34,11 +34,10 @@ func (s *site) restrictionProblems() (out []problem.Problem) {
 	return out
 }
 
-// CheckStored returns the unenforceable restrictions of the specification that the distributor with the file at path has served last.
-func CheckStored(path string) error {
-	own, err := distconf.Load(path)
-	if err != nil || !own.Replicated {
-		return err
+// CheckStored returns the unenforceable restrictions of the specification that the distributor with the file own at path has served last.
+func CheckStored(path string, own *distconf.File) error {
+	if !own.Replicated {
+		return nil
 	}
 	d, err := readLastWorking(lastWorkingPath(path, own))
 	if err != nil {

@@ -42,7 +42,8 @@ routes:
 		})
 	}
 	var out bytes.Buffer
-	if configcheck.Check(filetest.Temp(t, "f", file("[]", "a")), &out, &out) == nil || !strings.Contains(out.String(), "f:5:") {
+	_, err = configcheck.Checker{}.Check(filetest.Temp(t, "f", file("[]", "a")), &out, &out)
+	if err == nil || !strings.Contains(out.String(), "f:5:") {
 		t.Errorf("the check prints %q", &out)
 	}
 	rewrite := start(t, file("[]", "a"))
@@ -62,12 +63,12 @@ func TestCheckOfTheStoredSpecification(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := CheckStored(path); err != nil {
+	if err := CheckStored(path, own); err != nil {
 		t.Errorf("without a specification: %v", err)
 	}
 	filetest.Write(t, lastWorkingPath(path, own),
 		`{"version": "1.1", "content": "{listeners: [{address: 127.0.0.1, port: 80}], routes: [{client: [], answer: 200}]}"}`)
-	if err := CheckStored(path); !strings.Contains(fmt.Sprint(err), "the specification of the cluster: routes[0]: client: is empty") {
+	if err := CheckStored(path, own); !strings.Contains(fmt.Sprint(err), "the specification of the cluster: routes[0]: client: is empty") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -35,15 +35,8 @@ type Command struct {
 	CheckUsage      string
 	Flags           []cli.Flag // additional flags
 	Manual          manpage.Daemon
-	// Check validates a file and prints its errors.
-	Check func(path string, stdout, stderr io.Writer) error
-	// Obstacles returns why the daemon cannot start on this host with a file that Check accepts. If strict is true, it adds what only
-	// matters for an imminent start. It may be nil.
-	Obstacles func(path string, strict bool) []string
-	// CheckStored returns the unenforceable restrictions of the stored specification with which the daemon would start. It may be nil.
-	CheckStored func(path string) error
-	// Unsupported describes the features of such a file that the kernel lacks, although the daemon starts. It may be nil.
-	Unsupported func(path string) []string
+	// Check validates a file and prints its errors. It is the only step of --check that parses the file.
+	Check func(path string, stdout, stderr io.Writer) (*Checked, error)
 	// Serve runs the daemon until ctx ends. If it returns an [*process.ConfigError], it has not changed anything.
 	Serve func(ctx context.Context, c *cli.Context, p *Process) error
 }

@@ -16,11 +16,11 @@ import (
 func TestStrictCheck(t *testing.T) {
 	c := Command{
 		Name: "d", File: "good",
-		Check: func(path string, stdout, _ io.Writer) error {
+		Check: func(path string, stdout, _ io.Writer) (*Checked, error) {
 			_, err := fmt.Fprintln(stdout, path+": valid")
-			return err
+			obstacles := func(bool) []string { return map[string][]string{"bad": {"no key"}}[path] }
+			return &Checked{Obstacles: obstacles, Unsupported: func() []string { return nil }}, err
 		},
-		Obstacles: func(path string, _ bool) []string { return map[string][]string{"bad": {"no key"}}[path] },
 	}
 	const obstacle = "bad: d cannot start with this file on this host: no key\n"
 	for _, tc := range []struct {

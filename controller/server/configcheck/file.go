@@ -24,11 +24,15 @@ import (
 
 // Load reads a director's file. dataDir has the replicated specification, which a director that has left its cluster may still serve; ""
 // for none. The error is an [*process.ConfigError].
-func Load(path, dataDir string) (*spec.File, error) { return LoadWith(new(spec.Loader), path, dataDir) }
+func Load(path, dataDir string) (*spec.File, error) { return load(spec.Load, path, dataDir) }
 
 // LoadWith is like [Load], and reuses what l has parsed before.
 func LoadWith(l *spec.Loader, path, dataDir string) (*spec.File, error) {
-	f, err := l.Load(path)
+	return load(l.Load, path, dataDir)
+}
+
+func load(read func(path string) (*spec.File, error), path, dataDir string) (*spec.File, error) {
+	f, err := read(path)
 	if err != nil && dataDir != "" {
 		if former, formerErr := director.LoadFormerMember(path, dataDir); formerErr == nil {
 			f, err = former, nil
@@ -59,15 +63,15 @@ func Warn(log *slog.Logger, f *spec.File) {
 	}
 }
 
-// Describe validates a file, without side effects, and returns a one-line summary. The error is an
+// Describe validates a file, without side effects, and returns it with all its warnings and a one-line summary. The error is an
 // [*process.ConfigError].
-func Describe(path, dataDir string) (summary string, warnings conf.Errors, err error) {
-	f, err := Load(path, dataDir)
+func Describe(path, dataDir string) (f *spec.File, summary string, err error) {
+	f, err = Load(path, dataDir)
 	if err != nil {
-		return "", nil, err
+		return nil, "", err
 	}
 	if err := f.Warnings.Refusal(); err != nil {
-		return "", nil, &process.ConfigError{Err: err}
+		return nil, "", &process.ConfigError{Err: err}
 	}
 	n := 0
 	for i := range f.Spec.Services {
@@ -79,7 +83,7 @@ func Describe(path, dataDir string) (summary string, warnings conf.Errors, err e
 		case errors.Is(err, fs.ErrNotExist):
 			f.Warnings = append(f.Warnings, &conf.Error{File: path, Pos: conf.Pos{Line: 1, Column: 1}, Place: "cluster: key_file", Message: err.Error()})
 		case err != nil:
-			return "", nil, &process.ConfigError{Err: err}
+			return nil, "", &process.ConfigError{Err: err}
 		}
 	}
 	missing, err := web.CheckFiles(&f.HTTP)
@@ -87,7 +91,7 @@ func Describe(path, dataDir string) (summary string, warnings conf.Errors, err e
 		f.Warnings = append(f.Warnings, &conf.Error{File: path, Pos: conf.Pos{Line: 1, Column: 1}, Place: "http: tls", Message: missing.Error()})
 	}
 	if err != nil {
-		return "", nil, &process.ConfigError{Err: fmt.Errorf("%s: http: tls: %w", path, err)}
+		return nil, "", &process.ConfigError{Err: fmt.Errorf("%s: http: tls: %w", path, err)}
 	}
 	for i := range f.Notify {
 		missing, err := notify.CheckFiles(&f.Notify[i])
@@ -96,15 +100,15 @@ func Describe(path, dataDir string) (summary string, warnings conf.Errors, err e
 			f.Warnings = append(f.Warnings, &conf.Error{File: path, Pos: conf.Pos{Line: 1, Column: 1}, Place: place, Message: missing.Error()})
 		}
 		if err != nil {
-			return "", nil, &process.ConfigError{Err: fmt.Errorf("%s: %s: %w", path, place, err)}
+			return nil, "", &process.ConfigError{Err: fmt.Errorf("%s: %s: %w", path, place, err)}
 		}
 	}
 	if f.Replicated {
-		return fmt.Sprintf("%s: valid: a director of a cluster; VIPs and services are replicated", path), f.Warnings, nil
+		return f, fmt.Sprintf("%s: valid: a director of a cluster; VIPs and services are replicated", path), nil
 	}
-	return fmt.Sprintf("%s: valid: %s, %s, %s", path,
+	return f, fmt.Sprintf("%s: valid: %s, %s, %s", path,
 		phrase.Plural(len(f.Spec.VIPs), "VIP"), phrase.Plural(len(f.Spec.Services), "service"),
-		phrase.Plural(n, "real server")), f.Warnings, nil
+		phrase.Plural(n, "real server")), nil
 }
 
 // Checker checks the file of a director before its start.
@@ -113,20 +117,18 @@ type Checker struct {
 }
 
 // Check validates a file and prints the errors and warnings, one per line, like a compiler.
-func (c *Checker) Check(path string, stdout, stderr io.Writer) error {
-	summary, warnings, err := Describe(path, c.DataDir)
+func (c *Checker) Check(path string, stdout, stderr io.Writer) (*daemon.Checked, error) {
+	f, summary, err := Describe(path, c.DataDir)
 	if err != nil {
 		fmt.Fprintln(stderr, err)
-		return cli.Exit("", daemon.ExitUsage)
+		return nil, cli.Exit("", daemon.ExitUsage)
 	}
-	for _, w := range warnings {
+	for _, w := range f.Warnings {
 		fmt.Fprintf(stderr, "%s (warning)\n", w)
 	}
-	if f, err := Load(path, c.DataDir); err == nil {
-		for _, text := range append(MissingOnHost(f), missingForNAT(f, c.DataDir)...) {
-			fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
-		}
+	for _, text := range append(MissingOnHost(f), missingForNAT(f, c.DataDir)...) {
+		fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
 	}
 	fmt.Fprintln(stdout, summary)
-	return nil
+	return c.checked(f), nil
 }

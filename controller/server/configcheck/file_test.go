@@ -26,13 +26,13 @@ func TestCheckReadsTheFilesOfSinks(t *testing.T) {
 		`mail: {smtp_server: a, email_from: a@b, email_to: a@b, auth_file: good}`: "director: notify: mail: " + dir + "/good: the first line is not USER:PASSWORD",
 	} {
 		path := file("director.yaml", "director: {notify: [{"+keys+"}]}\nvips: []\nservices: []\n", 0o600)
-		_, warnings, err := Describe(path, "")
+		f, _, err := Describe(path, "")
 		got := ""
 		switch {
 		case err != nil:
 			got = strings.TrimPrefix(err.Error(), path+": ")
-		case len(warnings) > 0:
-			got = "warning: " + strings.TrimPrefix(warnings.Error(), path+":1:1: ")
+		case len(f.Warnings) > 0:
+			got = "warning: " + strings.TrimPrefix(f.Warnings.Error(), path+":1:1: ")
 		}
 		if got != want {
 			t.Errorf("%s\n got %s\nwant %s", keys, got, want)

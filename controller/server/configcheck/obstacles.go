@@ -2,24 +2,24 @@ package configcheck
 
 import (
 	"github.com/drover-lb/drover/api/doctor/kernelfeatures"
+	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/internal/daemon"
 )
 
-// Obstacles returns why the director cannot start on this host with a file that has no errors.
-func (c *Checker) Obstacles(path string, _ bool) []string {
-	f, err := Load(path, c.DataDir)
-	if err != nil {
-		return []string{err.Error()}
+// checked returns the further checks of a file that has no errors.
+func (c *Checker) checked(f *spec.File) *daemon.Checked {
+	return &daemon.Checked{
+		Obstacles:   func(bool) []string { return daemon.ClusterObstacles(f.Cluster) },
+		Stored:      func() error { return c.checkStored(f) },
+		Unsupported: func() []string { return unsupported(f) },
 	}
-	return daemon.ClusterObstacles(f.Cluster)
 }
 
-// CheckStored returns the unenforceable restrictions of the stored specification, if the file makes the director serve that.
-func (c *Checker) CheckStored(path string) error {
-	f, err := Load(path, c.DataDir)
-	if err != nil || !f.Replicated {
-		return err
+// checkStored returns the unenforceable restrictions of the stored specification, if the file makes the director serve that.
+func (c *Checker) checkStored(f *spec.File) error {
+	if !f.Replicated {
+		return nil
 	}
 	stored, err := director.LoadStored(c.DataDir)
 	if err != nil {
@@ -28,12 +28,8 @@ func (c *Checker) CheckStored(path string) error {
 	return stored.Warnings.Refusal()
 }
 
-// Unsupported describes the features of a file that the kernel lacks.
-func (c *Checker) Unsupported(path string) (out []string) {
-	f, err := Load(path, c.DataDir)
-	if err != nil {
-		return nil
-	}
+// unsupported describes the features of a file that the kernel lacks.
+func unsupported(f *spec.File) (out []string) {
 	for _, g := range kernelfeatures.Running().Director(f) {
 		out = append(out, g.String())
 	}

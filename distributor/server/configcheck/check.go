@@ -67,8 +67,14 @@ func Damage(f *distconf.File) error {
 	return nil
 }
 
+// Checker checks the file of a distributor before its start.
+type Checker struct {
+	// Stored implements [daemon.Checked].Stored for the file f at path.
+	Stored func(path string, f *distconf.File) error
+}
+
 // Check validates a configuration file and prints one error or warning per line, like a compiler.
-func Check(path string, stdout, stderr io.Writer) error {
+func (c Checker) Check(path string, stdout, stderr io.Writer) (*daemon.Checked, error) {
 	var files []string // missing on this host: a configuration may be checked on a host without the certificates
 	f, err := distconf.Load(path)
 	if err == nil {
@@ -92,7 +98,7 @@ func Check(path string, stdout, stderr io.Writer) error {
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, err)
-		return cli.Exit("", daemon.ExitUsage)
+		return nil, cli.Exit("", daemon.ExitUsage)
 	}
 	for _, w := range f.Warnings {
 		fmt.Fprintln(stderr, "warning:", w)
@@ -105,7 +111,11 @@ func Check(path string, stdout, stderr io.Writer) error {
 	}
 	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, phrase.Plural(len(f.Listeners), "listener"),
 		phrase.Plural(len(f.Pools), "pool"), phrase.Plural(len(f.Routes), "route"))
-	return nil
+	return &daemon.Checked{
+		Obstacles:   func(strict bool) []string { return obstacles(f, strict) },
+		Stored:      func() error { return c.Stored(path, f) },
+		Unsupported: func() []string { return unsupported(f) },
+	}, nil
 }
 
 // Warn logs the warnings about a configuration and the files that it names.

@@ -17,13 +17,9 @@ import (
 	"github.com/drover-lb/drover/internal/daemon"
 )
 
-// Obstacles returns why the distributor cannot start on this host with a file that has no errors. If strict is true, a
+// obstacles returns why the distributor cannot start on this host with a file that has no errors. If strict is true, a
 // damaged certificate file counts, too, because it would be served only in part.
-func Obstacles(path string, strict bool) []string {
-	f, err := distconf.Load(path)
-	if err != nil {
-		return []string{err.Error()}
-	}
+func obstacles(f *distconf.File, strict bool) []string {
 	out := daemon.ClusterObstacles(f.Cluster)
 	if err := proxy.Check(f); err != nil {
 		out = append(out, err.Error())
@@ -42,12 +38,8 @@ func Obstacles(path string, strict bool) []string {
 	return append(out, occupiedAddresses(f)...)
 }
 
-// Unsupported describes the features of a file that the kernel lacks.
-func Unsupported(path string) (out []string) {
-	f, err := distconf.Load(path)
-	if err != nil {
-		return nil
-	}
+// unsupported describes the features of a file that the kernel lacks.
+func unsupported(f *distconf.File) (out []string) {
 	for _, g := range kernelfeatures.Running().Distributor(f) {
 		out = append(out, g.String())
 	}

@@ -101,14 +101,14 @@ func Load(path string) (*agentconf.Config, error) {
 }
 
 // Check validates a file and prints the errors and warnings, one per line, like a compiler.
-func Check(path string, stdout, stderr io.Writer) error {
+func Check(path string, stdout, stderr io.Writer) (*daemon.Checked, error) {
 	cfg, err := Load(path)
 	if err == nil {
 		err = cfg.Unenforceable.Refusal()
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, err)
-		return cli.Exit("", daemon.ExitUsage)
+		return nil, cli.Exit("", daemon.ExitUsage)
 	}
 	for _, text := range MissingOnHost(cfg) {
 		fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
@@ -123,5 +123,5 @@ func Check(path string, stdout, stderr io.Writer) error {
 		has = "a member of the cluster without VIPs"
 	}
 	fmt.Fprintf(stdout, "%s: valid: %s\n", path, has)
-	return nil
+	return checked(cfg), nil
 }

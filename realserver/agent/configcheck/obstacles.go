@@ -1,25 +1,21 @@
 package configcheck
 
 import (
+	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/doctor/kernelfeatures"
 	"github.com/drover-lb/drover/internal/daemon"
 )
 
-// Obstacles returns why the agent cannot start on this host with a file that has no errors.
-func Obstacles(path string, _ bool) []string {
-	f, err := Load(path)
-	if err != nil {
-		return []string{err.Error()}
+// checked returns the further checks of a file that has no errors.
+func checked(f *agentconf.Config) *daemon.Checked {
+	return &daemon.Checked{
+		Obstacles:   func(bool) []string { return daemon.ClusterObstacles(f.Cluster) },
+		Unsupported: func() []string { return unsupported(f) },
 	}
-	return daemon.ClusterObstacles(f.Cluster)
 }
 
-// Unsupported describes the features of a file that the kernel lacks.
-func Unsupported(path string) (out []string) {
-	f, err := Load(path)
-	if err != nil {
-		return nil
-	}
+// unsupported describes the features of a file that the kernel lacks.
+func unsupported(f *agentconf.Config) (out []string) {
 	k := kernelfeatures.Running()
 	gaps := k.ARPTest()
 	if f.Tunnels != nil {
