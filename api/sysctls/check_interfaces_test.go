@@ -21,7 +21,7 @@ func TestInterfacesThatAcceptRepliesToChecks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(checkInterfaces(f)); got != tc.want {
+		if got := fmt.Sprint(AcceptLocalInterfaces(f)); got != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
 		}
 	}
