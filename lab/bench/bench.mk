@@ -1,7 +1,7 @@
 # Measurements. The Makefile includes this file, and describes the targets.
 
 .PHONY: bench bench-distributor bench-files bench-watching bench-kubernetes bench-connections bench-buckets bench-availability faults
-.PHONY: bench-forwarding
+.PHONY: bench-forwarding bench-idle qemu-tools
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
@@ -14,6 +14,7 @@ bench: kernel bench-distributor bench-files
 	$(BUILD)/bench --programs $(BUILD) --baseline '$(BASELINE)' --out $(BUILD)/bench.json
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(call tests,bench-agents) -count=1 -tags bench -timeout 30m
 	$(MAKE) bench-forwarding
+	$(MAKE) bench-idle
 	$(MAKE) bench-watching
 	$(MAKE) bench-buckets
 	$(MAKE) bench-connections
@@ -24,8 +25,14 @@ bench-kubernetes: kubernetes-tools
 	  -exec '$(BUILD)/drover lab exec --memory 1536 --timeout 30m -- env DROVER_PROGRAMS=$(BUILD)'
 	$(WITH_KUBE) $(call tests,$@) -count=1 -v -tags soak,bench -timeout 30m
 
-bench-forwarding: newest
+qemu-tools:
 	$(call need,qemu-system-x86_64=qemu-system-x86 mmdebstrap=mmdebstrap depmod=kmod cpio=cpio unxz=xz-utils ip=iproute2)
+
+bench-idle: build qemu-tools
+	$(GO) build -o $(BUILD)/bench-idle ./lab/bench/idle
+	lab/bench/idle/run.sh $(BUILD) $(BUILD)/idle
+
+bench-forwarding: newest qemu-tools
 	$(GO) build -o $(BUILD)/bench-forwarding ./lab/bench/forwarding
 	lab/bench/forwarding/run.sh $(BUILD) $(BUILD)/forwarding
 	DROVER_UML=$(FAST) $(call tests,$@-listing) -count=1 -v -tags kernel,bench $(IN_KERNEL)
