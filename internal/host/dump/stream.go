@@ -17,7 +17,12 @@ var buffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
 // The kernel applies the filters in the request from Linux 4.20 on; f must also apply them. The listing is from the network namespace of
 // the caller. If a change has interrupted it, the error is [netlink.ErrDumpInterrupted].
 func Each(command int, f func(entry []byte) bool, request ...nl.NetlinkRequestData) error {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
+	return EachOf(unix.NETLINK_ROUTE, command, f, request...)
+}
+
+// EachOf is like [Each], for any protocol of netlink.
+func EachOf(protocol, command int, f func(entry []byte) bool, request ...nl.NetlinkRequestData) error {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, protocol)
 	if err != nil {
 		return os.NewSyscallError("socket", err)
 	}
