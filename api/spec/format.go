@@ -54,8 +54,10 @@ func (w *writer) director(d *Options) {
 	if d.KeepPersistent {
 		w.line(1, "drain_keeps_persistent: true")
 	}
-	if d.Shortcut {
-		w.line(1, "shortcut: true")
+	if d.ShortcutAlways {
+		w.line(1, "shortcut: always")
+	} else if d.Shortcut || d.ShortcutDeclined {
+		w.line(1, "shortcut: %t", d.Shortcut)
 	}
 	if d.NoEchoes {
 		w.line(1, "echoes: false")

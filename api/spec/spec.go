@@ -144,6 +144,10 @@ type Options struct {
 	Gateway, GatewaySet bool
 	// Shortcut lets a BPF program forward the packets of established flows without IPVS.
 	Shortcut bool
+	// ShortcutAlways is set, in addition, if it may skip firewall rules and tc filters that need each packet.
+	ShortcutAlways bool
+	// ShortcutDeclined is set if the file has "shortcut: false".
+	ShortcutDeclined bool
 }
 
 // FenceHold returns how long the kernel drops the packets of a VIP after its lease has ended: until its address has surely expired.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
@@ -19,7 +20,9 @@ type filters struct {
 	programs
 	host            *tcfilter.Host
 	ingress, egress tcfilter.Set
-	failed          map[int]error // the result of the last call of apply
+	failed          map[int]error  // the result of the last call of apply
+	shared          map[int]bool   // the interfaces without the ingress program, because another one must see each packet
+	revisions       map[int]uint64 // of the tcx programs on each attached interface, when shared was derived
 }
 
 // programs share one table of slots.
@@ -71,11 +74,47 @@ func (f *filters) attach(file *spec.File) (attachment, error) {
 			out.obstacles = append(out.obstacles, why)
 		}
 	}
+	shared, err := f.findShared(out.attached, file)
+	if err != nil {
+		return attachment{}, err
+	}
+	for _, index := range slices.Sorted(maps.Keys(shared)) {
+		if name := out.attached[index].Attrs().Name; named[name] {
+			out.obstacles = append(out.obstacles, fmt.Sprintf("interface %s has %s, which must see each packet", name, shared[index]))
+		}
+	}
 	failed := f.apply(out.attached)
 	for _, index := range slices.Sorted(maps.Keys(failed)) {
 		out.obstacles = append(out.obstacles, failed[index].Error())
 	}
 	return out, nil
+}
+
+// findShared describes the ingress filters of other applications on links, by index. Packets on the shortcut would skip them.
+func (f *filters) findShared(links map[int]netlink.Link, file *spec.File) (map[int]string, error) {
+	foreign := make(map[int]string)
+	f.shared, f.revisions = make(map[int]bool), make(map[int]uint64)
+	for index, l := range links {
+		ingress, err := f.host.Ingress(l)
+		if err != nil && !errors.Is(err, unix.ENODEV) {
+			return nil, fmt.Errorf("interface %s: %w", l.Attrs().Name, err)
+		}
+		f.revisions[index] = ingress.Revision
+		if ingress.Foreign != "" && !file.Director.ShortcutAlways {
+			f.shared[index], foreign[index] = true, ingress.Foreign
+		}
+	}
+	return foreign, nil
+}
+
+// changedTCX reports whether the tcx programs of an interface have changed since findShared.
+func (f *filters) changedTCX() bool {
+	for index, revision := range f.revisions {
+		if f.host.IngressRevision(index) != revision {
+			return true
+		}
+	}
+	return false
 }
 
 // tunnelObstacle describes the tunnel in the stack of an interface; "" if there is none.
@@ -94,7 +133,10 @@ func tunnelObstacle(stack []netlink.Link) string {
 func (f *filters) apply(links map[int]netlink.Link) map[int]error {
 	arriving, leaving := make(map[int]*tcfilter.Program), make(map[int]*tcfilter.Program)
 	for index := range links {
-		arriving[index], leaving[index] = f.arriving, f.leaving
+		leaving[index] = f.leaving
+		if !f.shared[index] {
+			arriving[index] = f.arriving
+		}
 	}
 	_, failed := f.egress.Apply(f.host, leaving)
 	_, failedIngress := f.ingress.Apply(f.host, arriving)
@@ -131,7 +173,7 @@ func (f *filters) replace(next programs, links map[int]netlink.Link, suspend fun
 
 // detach removes the programs from all interfaces.
 func (f *filters) detach() error {
-	attached := f.ingress.Links()
+	attached := f.egress.Links()
 	errs := append(slices.Collect(maps.Values(f.apply(nil))), f.host.Refresh())
 	for _, l := range attached {
 		errs = append(errs, f.host.RemoveDiscipline(l))

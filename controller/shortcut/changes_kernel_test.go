@@ -291,7 +291,8 @@ func TestMoreServersThanRoom(t *testing.T) {
 	if last := slices.Index(indices, 0); last != counters.Capacity-1 || len(distinct) != len(keys) {
 		t.Fatalf("the first key without an index is number %d, or indices repeat", last)
 	}
-	h.refresh() // takes indices back
+	h.runner.routed = routing{} // as after a change of the services, the only other cause of Assign
+	h.refresh()                 // takes indices back
 	h.connect(flowTo(vip4, 80, 1))
 	h.wantCounted(uint64(h.sent))
 }

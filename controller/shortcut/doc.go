@@ -22,9 +22,14 @@
 //
 // # Services
 //
-// Each service has a deadline, after which its slots are neither used nor completed. It is 0 unless this director serves the VIP. It is the
-// end of the lease, or without a lease a few seconds ahead. The programs of a dead or hung director thus pass all packets on. The ingress
-// program runs before the fence, so a deadline is never later than the fence's deadline; see [Fence].
+// Each service has a deadline, after which its slots are neither used nor completed. It is 0 unless this director serves the VIP. It is
+// one second after the last review, or the end of the lease if that is earlier. The programs of a dead or hung director thus pass all
+// packets on. The ingress program runs before the fence, so a deadline is never later than the fence's deadline; see [Fence].
+//
+// A review reads the kernel's notifications, and only repeats the work whose inputs have changed.
+//
+// A service is closed while a firewall rule must see each of its packets (package bypass). An interface with another application's tc
+// filter or tcx program at its ingress does not get the ingress program. "shortcut: always" disables both.
 //
 // The egress program recognises a real server by its hardware address, which this package reads from the table of neighbours. It also
 // records the largest packet that IPVS has sent to each server within Life. Larger ones take the usual path, which knows the route's MTU.

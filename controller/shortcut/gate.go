@@ -33,7 +33,7 @@ type gate struct {
 
 	open   map[string][]uint16      // the indices of the open services, by group
 	leases map[string]time.Duration // their ends by group, on CLOCK_BOOTTIME; for anycast, until when the fence accepts packets
-	alive  time.Duration            // the deadline of groups without a lease
+	alive  time.Duration            // until when the last review is valid
 }
 
 func newGate(leased bool) *gate { return &gate{leased: leased, leases: make(map[string]time.Duration)} }
@@ -81,13 +81,22 @@ func (g *gate) setServices(services []service) {
 	}
 }
 
-func (g *gate) setServed(served map[netip.Addr]string) {
+func (g *gate) setServed(served map[netip.Addr]string) (changed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !maps.Equal(served, g.served) {
-		g.served = served
-		g.rebuild()
+	if maps.Equal(served, g.served) {
+		return false
 	}
+	g.served = served
+	g.rebuild()
+	return true
+}
+
+// serves reports whether this director serves a VIP.
+func (g *gate) serves() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.served) > 0
 }
 
 // setGuarded sets the addresses of the fence with their groups.
@@ -131,7 +140,7 @@ func (g *gate) limitLease(group string, until time.Duration) {
 	}
 }
 
-// keepAlive sets the deadline of the groups that need no lease.
+// keepAlive sets the latest deadline of all groups.
 func (g *gate) keepAlive(until time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -143,10 +152,11 @@ func (g *gate) keepAlive(until time.Duration) {
 
 func (g *gate) writeDeadlines(group string) {
 	deadline := g.alive
-	switch anycast := group == controller.AnycastGroup; {
-	case g.leased && !anycast:
-		deadline = g.leases[group]
-	case g.guardsAnycast && anycast:
+	needsLease := g.leased
+	if group == controller.AnycastGroup {
+		needsLease = g.guardsAnycast
+	}
+	if needsLease {
 		deadline = min(deadline, g.leases[group])
 	}
 	for _, index := range g.open[group] {

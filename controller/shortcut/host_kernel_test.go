@@ -186,6 +186,7 @@ func (h *host) addTap(name string) {
 
 // serve makes the host active with a lease.
 func (h *host) serve() {
+	h.Shortcut.gate.keepAlive(boottime.Now() + time.Hour)
 	h.Shortcut.SetLease(group, boottime.Now()+time.Hour)
 	h.Shortcut.SetServed(map[netip.Addr]string{vip4: group, vip6: group})
 }
@@ -203,8 +204,10 @@ func (h *host) change(commands ...ipvs.Command) {
 	h.readTable()
 }
 
+// refresh reviews the kernel's state, as if the next listing of IPVS were due.
 func (h *host) refresh() Status {
 	h.Helper()
+	h.runner.ipvs.due = time.Time{}
 	st, err := h.runner.refresh(h.Context(), h.Shortcut.input.Load())
 	h.must(err)
 	return st

@@ -4,54 +4,98 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net/netip"
-	"time"
+	"slices"
 
 	"github.com/cilium/ebpf"
-	"github.com/vishvananda/netlink"
 
-	"github.com/drover-lb/drover/internal/host/dump"
-	"github.com/drover-lb/drover/internal/host/tcfilter"
+	"github.com/drover-lb/drover/controller/shortcut/counters"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // target is what a packet on a route is counted for.
 type target struct{ server, service uint16 }
 
-// neighbours has the ways to the hosts whose hardware addresses the kernel knows. Old ones only keep packets on the usual path.
-type neighbours struct {
-	hops      map[netip.Addr]hop
-	tunnelled map[netip.Addr]string // the obstacles of the hosts behind tunnels
-	due       time.Time             // of the next listing
+// routing has the inputs and the results of the last call of [runner.route].
+type routing struct {
+	in       *snapshot
+	services []service
+	keys     []counters.Key // each service, followed by its real servers
+
+	approved  map[ipvs.Key]uint16 // nil if the routes must be written again
+	obstacles []string
 }
 
-// read lists the neighbours on links, unless there were so many that it is not due yet.
-func (known *neighbours) read(h *tcfilter.Host, links *attachment) error {
-	if time.Now().Before(known.due) {
-		return nil
+// route writes the routes to the real servers of services, and approves these.
+func (r *runner) route(in *snapshot, services []service) (obstacles []string, err error) {
+	last := &r.routed
+	if sameServices := slices.Equal(services, last.services); !sameServices || in != last.in {
+		if keys := routedKeys(in, services); !sameServices || !slices.Equal(keys, last.keys) {
+			*last = routing{services: services, keys: keys}
+			r.neighbours.follow(keys)
+		}
+		last.in = in
 	}
-	list, err := dump.All(func() ([]netlink.Neigh, error) { return h.NeighList(0, netlink.FAMILY_ALL) })
+	moved, err := r.neighbours.read(r.filters.host, &r.links)
 	if err != nil {
-		return fmt.Errorf("failed to list the neighbours: %w", err)
+		return nil, err
 	}
-	const macSize = len(hop{}.Source)
-	hops, tunnelled := make(map[netip.Addr]hop, len(list)), make(map[netip.Addr]string)
-	for i := range list {
-		n := &list[i]
-		address, _ := netip.AddrFromSlice(n.IP)
-		if why := links.tunnels[n.LinkIndex]; why != "" {
-			tunnelled[address.Unmap()] = why
+	if moved || last.approved == nil {
+		last.approved, last.obstacles, err = r.writeRoutes(services, last.keys)
+	}
+	r.gate.approve(last.approved)
+	return last.obstacles, err
+}
+
+func routedKeys(in *snapshot, services []service) []counters.Key {
+	keys := make([]counters.Key, 0, len(services)+in.table.Servers())
+	for i := range services {
+		keys = append(keys, counters.Key{Service: services[i].Key})
+		for _, d := range in.table.Find(services[i].Key).Servers {
+			if isRouted(d) {
+				keys = append(keys, counters.Key{Service: services[i].Key, Server: d.DestKey})
+			}
 		}
-		l := links.attached[n.LinkIndex]
-		if l == nil || len(n.HardwareAddr) != macSize || len(l.Attrs().HardwareAddr) != macSize {
+	}
+	return keys
+}
+
+// writeRoutes returns the indices of the services.
+func (r *runner) writeRoutes(services []service, keys []counters.Key) (approved map[ipvs.Key]uint16, obstacles []string, err error) {
+	indices := r.tables.counters.Assign(keys)
+	if slices.Contains(indices, 0) {
+		obstacles = append(obstacles, fmt.Sprintf("there is only room for %d services and real servers", counters.Capacity-1))
+	}
+	approved, routes := make(map[ipvs.Key]uint16, len(services)), make(map[route]target, len(keys))
+	var ambiguous []route
+	var s *service
+	for i, k := range keys {
+		if !k.Server.Addr.IsValid() {
+			s, services = &services[0], services[1:]
+			approved[s.Key] = indices[i]
 			continue
 		}
-		if _, known := hops[address.Unmap()]; known && n.State == netlink.NUD_STALE { // traffic leaves by another interface
+		way, known := r.neighbours.hops[k.Server.Addr]
+		if why := r.neighbours.tunnelled[k.Server.Addr]; !known && why != "" {
+			obstacles = appendNew(obstacles, why)
+		}
+		if !known || indices[i] == 0 {
 			continue
 		}
-		hops[address.Unmap()] = hop{[macSize]byte(n.HardwareAddr), [macSize]byte(l.Attrs().HardwareAddr), uint32(n.LinkIndex)}
+		if _, taken := routes[s.routeTo(way)]; taken { // a frame would not show which of them must be counted
+			ambiguous = append(ambiguous, s.routeTo(way))
+			if len(obstacles) < maxObstacles {
+				obstacles = append(obstacles, fmt.Sprintf("real server %s of %s has the hardware address of another one", k.Server.Addr, s.Key))
+			}
+		}
+		routes[s.routeTo(way)] = target{indices[i], approved[s.Key]}
 	}
-	*known = neighbours{hops, tunnelled, time.Now().Add(pauseAfter(len(list)) - refreshInterval)}
-	return nil
+	for _, way := range ambiguous {
+		delete(routes, way)
+	}
+	if err := r.router.write(routes); err != nil {
+		return nil, nil, err
+	}
+	return approved, obstacles, nil
 }
 
 // routeTo returns the route of the packets of a service to one of its real servers.
