@@ -3,7 +3,7 @@ package routes
 import (
 	"context"
 	"net/http"
-	"slices"
+	"sort"
 	"strconv"
 	"sync"
 	"time"
@@ -21,20 +21,16 @@ const (
 
 // EventLog stores the events of a daemon. Its methods are safe for concurrent use.
 type EventLog struct {
-	mu   sync.Mutex // guards the following fields
-	list []admin.Event
-	// serverEvents is the number of events about services and real servers. Many may arrive at once, so the oldest of them are removed first
-	// while they are more than half of all: events about the daemon itself stay available.
-	serverEvents int
-	last         uint64
-	changed      chan struct{} // closed when an event is added
+	mu sync.Mutex // guards the following fields
+	// ofServers has the events about services and real servers, and others the rest, both oldest first. Many of the former may arrive at
+	// once, so they are removed first while they are more than half of all: events about the daemon itself stay available.
+	ofServers, others []admin.Event
+	last              uint64
+	changed           chan struct{} // closed when an event is added
 }
 
 // NewEventLog returns an empty log.
 func NewEventLog() *EventLog { return &EventLog{changed: make(chan struct{})} }
-
-// aboutServer reports whether an event is about a service or a real server.
-func aboutServer(e admin.Event) bool { return e.Service != "" || e.Server != "" }
 
 // Add stores an event, and returns it with its number and time. It does not block.
 func (l *EventLog) Add(e admin.Event) admin.Event {
@@ -51,27 +47,31 @@ func (l *EventLog) Add(e admin.Event) admin.Event {
 func (l *EventLog) Restore(list []admin.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list, l.serverEvents = nil, 0
+	l.ofServers, l.others = nil, nil
 	for i := range list {
 		l.store(&list[i])
 	}
 }
 
 func (l *EventLog) store(e *admin.Event) {
-	if len(l.list) == maxEvents {
-		i := 0
-		if l.serverEvents > maxEvents/2 {
-			i = slices.IndexFunc(l.list, aboutServer)
-		}
-		if aboutServer(l.list[i]) {
-			l.serverEvents--
-		}
-		l.list = slices.Delete(l.list, i, i+1)
+	switch {
+	case len(l.ofServers)+len(l.others) < maxEvents:
+	case len(l.ofServers) > maxEvents/2, startsEarlier(l.ofServers, l.others):
+		l.ofServers = l.ofServers[1:]
+	default:
+		l.others = l.others[1:]
 	}
-	if aboutServer(*e) {
-		l.serverEvents++
+	if e.Service != "" || e.Server != "" {
+		l.ofServers = append(l.ofServers, *e)
+	} else {
+		l.others = append(l.others, *e)
 	}
-	l.list, l.last = append(l.list, *e), e.Seq
+	l.last = e.Seq
+}
+
+// startsEarlier reports whether a has the oldest event of two lists.
+func startsEarlier(a, b []admin.Event) bool {
+	return len(a) > 0 && (len(b) == 0 || a[0].Seq < b[0].Seq)
 }
 
 // All returns the stored events, oldest first.
@@ -101,7 +101,20 @@ func (l *EventLog) since(seq uint64) (_ []admin.Event, start uint64, changed <-c
 	if seq > l.last {
 		seq = 0
 	}
-	return slices.DeleteFunc(append([]admin.Event{}, l.list...), func(e admin.Event) bool { return e.Seq <= seq }), seq, l.changed
+	a, b := newerThan(l.ofServers, seq), newerThan(l.others, seq)
+	out := make([]admin.Event, len(a)+len(b))
+	for i := range out {
+		if startsEarlier(a, b) {
+			out[i], a = a[0], a[1:]
+		} else {
+			out[i], b = b[0], b[1:]
+		}
+	}
+	return out, seq, l.changed
+}
+
+func newerThan(list []admin.Event, seq uint64) []admin.Event {
+	return list[sort.Search(len(list), func(i int) bool { return list[i].Seq > seq }):]
 }
 
 // Events returns the route of an event log. after is like [EventLog.After].

@@ -52,22 +52,22 @@ func TestOwnEventsSurviveServerEvents(t *testing.T) {
 	got = e.After(t.Context(), 0)
 	crowd := 0
 	for i, x := range got {
-		if aboutServer(x) {
+		if x.Service != "" || x.Server != "" {
 			crowd++
 		}
 		if i > 0 && x.Seq <= got[i-1].Seq {
 			t.Fatalf("%d comes after %d", x.Seq, got[i-1].Seq)
 		}
 	}
-	if len(got) != maxEvents || crowd != e.serverEvents || crowd > maxEvents/2 {
-		t.Errorf("%d events, %d about real servers, counted %d", len(got), crowd, e.serverEvents)
+	if len(got) != maxEvents || crowd != len(e.ofServers) || crowd > maxEvents/2 {
+		t.Errorf("%d events, %d about real servers, counted %d", len(got), crowd, len(e.ofServers))
 	}
 }
 
 func TestRestoreContinuesTheNumbers(t *testing.T) {
 	e := NewEventLog()
 	e.Restore([]admin.Event{{Seq: 7, Server: "web1"}, {Seq: 9}})
-	if added := e.Add(admin.Event{}); added.Seq != 10 || len(e.After(t.Context(), 7)) != 2 || e.serverEvents != 1 {
-		t.Errorf("got %+v, and %d events about servers", e.All(), e.serverEvents)
+	if added := e.Add(admin.Event{}); added.Seq != 10 || len(e.After(t.Context(), 7)) != 2 || len(e.ofServers) != 1 {
+		t.Errorf("got %+v, and %d events about servers", e.All(), len(e.ofServers))
 	}
 }
