@@ -78,7 +78,7 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 		}
 	}
 	e.known = agents
-	e.evaluated = time.Time{}
+	e.pacer.skipPause()
 }
 
 // followAgent applies the new status of an agent to a target on its host.

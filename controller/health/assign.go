@@ -56,7 +56,8 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 	private := e.marks.table()
 	e.private.Store(&private)
 	e.publish()
-	e.evaluated, e.fresh = time.Time{}, true
+	e.fresh = true
+	e.pacer.skipPause()
 }
 
 // newService returns the state of s, which replaces old. before is the state of old. old, before and twin may be nil.

@@ -90,35 +90,35 @@ type Engine struct {
 
 	// The following fields belong to the goroutine of Run.
 
-	current   *spec.Spec
-	paths     map[ipvs.Key]PathChanges // belongs to current
-	path      bool                     // applied value of viaVIP
-	origin    time.Time                // of the slots in which probes start
-	checks    map[spec.Check]*spec.Check
-	targets   targetSet
-	spare     []*healthcheck.Polled // ended probes, for reuse
-	queue     queue
-	waiting   []*target // targets that wait for their private service
-	inFlight  int
-	marks     marks
-	ready     map[uint32]ipvs.Destination // applied value of programmed
-	tabled    map[netip.Addr]tabled       // real servers that the Prober cannot reach itself
-	rewired   bool                        // tabled has changed
-	services  map[ipvs.Key]*service
-	known     map[netip.Addr]Agent // applied value of agents
-	reorder   bool                 // the queue must be sorted
-	others    View                 // applied value of shared
-	leads     bool                 // applied value of lead
-	dirty     map[ipvs.Key]bool    // services that must be evaluated
-	evaluated time.Time
-	fresh     bool      // the spec or the path has changed
-	next      time.Time // time of the next evaluation without new results; zero: none
-	follows   bool      // a service has load-based weights
-	adapting  time.Time // time of the last update of load-based weights; zero: none
-	starved   time.Time // time of the last log message about checks that cannot run
-	own       ownAddresses
-	out       ejected // applied value of ejected
-	budget    probeBudget
+	current  *spec.Spec
+	paths    map[ipvs.Key]PathChanges // belongs to current
+	path     bool                     // applied value of viaVIP
+	origin   time.Time                // of the slots in which probes start
+	checks   map[spec.Check]*spec.Check
+	targets  targetSet
+	spare    []*healthcheck.Polled // ended probes, for reuse
+	queue    queue
+	waiting  []*target // targets that wait for their private service
+	inFlight int
+	marks    marks
+	ready    map[uint32]ipvs.Destination // applied value of programmed
+	tabled   map[netip.Addr]tabled       // real servers that the Prober cannot reach itself
+	rewired  bool                        // tabled has changed
+	services map[ipvs.Key]*service
+	known    map[netip.Addr]Agent // applied value of agents
+	reorder  bool                 // the queue must be sorted
+	others   View                 // applied value of shared
+	leads    bool                 // applied value of lead
+	dirty    map[ipvs.Key]bool    // services that must be evaluated
+	pacer    evaluationPacer
+	fresh    bool      // the spec or the path has changed
+	next     time.Time // time of the next evaluation without new results; zero: none
+	follows  bool      // a service has load-based weights
+	adapting time.Time // time of the last update of load-based weights; zero: none
+	starved  time.Time // time of the last log message about checks that cannot run
+	own      ownAddresses
+	out      ejected // applied value of ejected
+	budget   probeBudget
 
 	roleChanged time.Time // when leads last changed
 }
@@ -282,7 +282,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		e.divideBudget(time.Now())
 		wait := e.start(ctx, &running)
 		if len(e.dirty) > 0 || e.fresh {
-			if soon := evaluateGap - time.Since(e.evaluated); soon > 0 {
+			if soon := time.Until(e.pacer.next); soon > 0 {
 				wait = min(wait, soon)
 			} else {
 				e.evaluate()
@@ -425,7 +425,7 @@ func (e *Engine) pace(now time.Time) {
 	for k := range e.services {
 		e.dirty[k] = true
 	}
-	e.evaluated = time.Time{}
+	e.pacer.skipPause()
 }
 
 // result processes the result of a probe.

@@ -2,7 +2,6 @@ package health
 
 import (
 	"slices"
-	"time"
 
 	"github.com/drover-lb/drover/api/healthcheck"
 )
@@ -44,7 +43,7 @@ func (e *Engine) follow(v View) {
 			t.adopt(x)
 		}
 	}
-	e.evaluated = time.Time{}
+	e.pacer.skipPause()
 }
 
 // stateIn returns the state of t according to the verdict for a server that uses it.
