@@ -30,6 +30,9 @@ type Members struct {
 	closed   map[string][]string // [gossip.Agent].Closed, by node
 	draining []string            // members that have requested a drain
 	drained  []string            // draining members whose weight is 0 in the kernel
+	// expanded is the last result of With, for the specification expandedFrom; that is nil if the members have changed since.
+	expanded     spec.Spec
+	expandedFrom *spec.Spec
 }
 
 // openMembers returns the members that the node knows, and those that a director of a cluster remembers in its data directory.
@@ -42,11 +45,14 @@ func openMembers(o *ClusterOptions, node *cluster.Node) *Members {
 	return m
 }
 
-// With returns s including the members of its pools.
+// With returns s including the members of its pools. Neither s nor the result may be modified, because the next call may return the same.
 func (m *Members) With(s *spec.Spec) spec.Spec {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return s.ExpandClosed(m.ready, m.closed)
+	if m.expandedFrom != s {
+		m.expanded, m.expandedFrom = s.ExpandClosed(m.ready, m.closed), s
+	}
+	return m.expanded
 }
 
 // all returns the members of all pools. The result must not be modified.
@@ -109,6 +115,9 @@ func (m *Members) update() (changed bool) {
 			a.Remembered == b.Remembered && slices.Equal(a.VIPs, b.VIPs)
 	}) && slices.Equal(draining, m.draining) && maps.EqualFunc(closed, m.closed, slices.Equal)
 	m.ready, m.draining, m.closed = ready, draining, closed
+	if !same {
+		m.expandedFrom = nil
+	}
 	return !same
 }
 

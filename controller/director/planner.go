@@ -34,7 +34,7 @@ func (p *Planner) Plan(ctx context.Context, next *spec.Spec, ownership spec.Owne
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	st, err := p.controller.Status(ctx)
+	st, err := p.controller.StatusWithoutChecks(ctx)
 	if err != nil {
 		return plan.Plan{}, err
 	}

@@ -32,6 +32,9 @@ type Specification struct {
 // not in force; "" if there is none.
 func (s *Specification) InForce() (f *spec.File, unfit string) { return s.store.InForce() }
 
+// Parse returns the values of a specification, which must not be modified. [Specification.Submit] then need not parse the text again.
+func (s *Specification) Parse(text []byte) (*spec.File, error) { return s.store.Parse("", text) }
+
 // NextUpdate returns a channel that is closed when [Specification.InForce] may have changed.
 func (s *Specification) NextUpdate() <-chan struct{} { return s.eligibility.watch() }
 

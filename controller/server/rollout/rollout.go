@@ -27,6 +27,7 @@ const applyTimeout = 12 * time.Second
 // Specification is the replicated specification of a director.
 type Specification interface {
 	Written() *spec.File
+	Parse(text []byte) (*spec.File, error)
 	Log() replica.Log
 	Named(version string) string
 	Leader(ctx context.Context, wait bool) (name string, epoch uint64, err error)
@@ -53,8 +54,6 @@ type Rollout struct {
 	watchers sync.WaitGroup
 
 	mu            sync.Mutex // guards what follows
-	lastText      []byte     // the specification that was parsed last
-	lastFile      *spec.File
 	verifying     int
 	verifications []*admin.Verification // oldest first
 }
@@ -122,23 +121,10 @@ func (r *Rollout) apply(ctx context.Context, ch admin.Change, targets []*target,
 
 // parse returns the values of a specification; nil if it is invalid, which the active director reports.
 func (r *Rollout) parse(content string) *spec.Spec {
-	r.mu.Lock()
-	lastText, last := r.lastText, r.lastFile
-	r.mu.Unlock()
-	var f *spec.File
-	var err error
-	text := []byte(content)
-	if last == nil {
-		f, err = spec.ParseSpec("", text)
-	} else {
-		f, err = spec.Reparse("", text, last, lastText)
-	}
+	f, err := r.o.Specification.Parse([]byte(content))
 	if err != nil {
 		return nil
 	}
-	r.mu.Lock()
-	r.lastText, r.lastFile = text, f
-	r.mu.Unlock()
 	return &f.Spec
 }
 

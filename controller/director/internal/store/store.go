@@ -63,6 +63,7 @@ type Store struct {
 	outdated   string        // why no director can become active without an operator
 	stored     chan struct{} // closed when a change is stored, or known to be acknowledged
 	lastParsed parsedText
+	lastDraft  parsedText    // the last result of Parse, which may never be stored
 	adopted    replica.Entry // the replicated change from which inForce comes
 
 	replacedSeed   string // the warning that the seed was not used, until the next change after replacedSeedBy
@@ -324,15 +325,26 @@ func CannotStore(who, why string) string {
 }
 
 // Parse parses a specification. It reuses the unchanged services of the text that was parsed last, or else of this director's file, which
-// commands read in its formatted form.
+// commands read in its formatted form. The result must not be modified.
 func (s *Store) Parse(name string, text []byte) (*spec.File, error) {
 	s.mu.Lock()
-	last, own := s.lastParsed, s.own
+	last, draft, own := s.lastParsed, s.lastDraft, s.own
 	s.mu.Unlock()
+	for _, known := range []parsedText{last, draft} {
+		if known.file != nil && len(known.file.Warnings) == 0 && bytes.Equal(known.text, text) { // warnings have the name
+			return known.file, nil
+		}
+	}
 	if last.file == nil {
 		last = parsedText{own.Spec.Format(), own}
 	}
-	return spec.Reparse(name, text, last.file, last.text)
+	f, err := spec.Reparse(name, text, last.file, last.text)
+	if err == nil {
+		s.mu.Lock()
+		s.lastDraft = parsedText{text, f}
+		s.mu.Unlock()
+	}
+	return f, err
 }
 
 // Epoch returns the largest epoch known to have been used.
