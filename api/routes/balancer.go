@@ -55,8 +55,9 @@ func OfBalancer(b Balancer) Table {
 		Doc: "List the services or pools and their real servers, with states and counters\nA deployer only sees its own. " +
 			"The parameters only reduce the services of a director.",
 		Query: map[string]string{
-			"name":        "Selects a service, the services at a VIP, or a real server, like the argument of drover explain.",
-			"brief":       "true adds the verdict, and replaces the real servers with the field affected if there are more than 20 services.",
+			"name": "Selects a service, the services at a VIP, or a real server, like the argument of drover explain.",
+			"brief": "true adds the verdict, and replaces the real servers with the field affected if there are more than 20 services. " +
+				"counts also replaces them if there are more than 100 real servers, and adds server_counts.",
 			"active_only": "true omits the traffic of other directors that are on standby.",
 		},
 	}, {

@@ -57,30 +57,36 @@ func listServices(ctx context.Context, b Balancer, q api.ServiceQuery) (any, err
 		})
 	}
 	if q.Brief {
-		head.Services, head.Affected = summarize(each)
+		head.Services, head.Affected = summarize(each, q.Counts)
 		return head, nil
 	}
 	return streamedServices{head, each}, nil
 }
 
 // summarize returns a brief list of the services that each passes; see [api.ServiceQuery].
-func summarize(each func(func(*api.Service))) ([]api.Service, *api.Affected) {
-	list := []api.Service{}
+func summarize(each func(func(*api.Service)), counts bool) ([]api.Service, *api.Affected) {
+	list, servers, complete := []api.Service{}, 0, true
+	var counted []api.ServerCounts
 	var affected verdict.Affected
 	each(func(svc *api.Service) {
 		affected.Add(svc)
+		servers += len(svc.Servers)
+		complete = len(list) < api.MaxListed && (!counts || servers <= api.MaxListedServers)
 		kept := *svc
 		kept.Servers = []api.Server{}
-		if len(list) < api.MaxListed {
+		if complete {
 			kept.Servers = append(kept.Servers, svc.Servers...)
 		}
-		list = append(list, kept)
+		list, counted = append(list, kept), append(counted, svc.CountServers())
 	})
-	if len(list) <= api.MaxListed {
+	if complete {
 		return list, nil
 	}
-	for i := range api.MaxListed {
+	for i := range list {
 		list[i].Servers = list[i].Servers[:0]
+		if counts {
+			list[i].ServerCounts = &counted[i]
+		}
 	}
 	return list, affected.Result()
 }

@@ -114,7 +114,7 @@ func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statu
 		out   any
 	}{{api.GetCluster.Raw(), v.Cluster}, {api.GetDirectorStatus.Raw(), v.Local}, {api.GetServices.Raw(), v.Services}} {
 		if part.out == v.Services && c.String("output") == "text" {
-			v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: true, ActiveOnly: true})
+			v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: true, Counts: true, ActiveOnly: true})
 			if err != nil {
 				return nil, err
 			}

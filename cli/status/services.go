@@ -80,7 +80,7 @@ func serversOut(all []api.Server) []api.Server {
 
 func countRows(list []api.Service) (rows int) {
 	for i := range list {
-		rows += 1 + len(list[i].Servers)
+		rows += 1 + list[i].CountServers().All
 	}
 	return rows
 }
@@ -91,7 +91,8 @@ func printServiceCounts(w io.Writer, list *api.Services, p output.Paint) error {
 	t.Row("NAME", "ADDRESS", "SCHED", "STATE", "SERVERS", "ACTIVE", "INACTIVE")
 	for i := range list.Services {
 		s := &list.Services[i]
-		servers := fmt.Sprintf("%d of %d in", s.Count(api.Serving), len(s.Servers))
+		n := s.CountServers()
+		servers := fmt.Sprintf("%d of %d in", n.Serving, n.All)
 		t.Row(s.Name, s.Service, s.Scheduler, p.State(s.State), servers, fmt.Sprint(s.Counts.Active), fmt.Sprint(s.Counts.Inactive))
 	}
 	return t.Write(w)

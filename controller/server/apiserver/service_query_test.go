@@ -17,11 +17,17 @@ import (
 
 // outline describes the parts of a list that a query affects.
 func outline(list *api.Services) string {
-	servers := 0
+	servers, counted := 0, api.ServerCounts{}
 	for i := range list.Services {
 		servers += len(list.Services[i].Servers)
+		if n := list.Services[i].ServerCounts; n != nil {
+			counted.All, counted.Serving = counted.All+n.All, counted.Serving+n.Serving
+		}
 	}
 	text := fmt.Sprintf("%d services, %d servers", len(list.Services), servers)
+	if counted.All > 0 {
+		text += fmt.Sprintf(", %d of %d counted", counted.Serving, counted.All)
+	}
 	if a := list.Affected; a != nil {
 		text += fmt.Sprintf(", %d affected: %s with %d servers", a.Count, a.Services[0].Name, len(a.Services[0].Servers))
 	}
@@ -53,6 +59,8 @@ func TestServiceQuery(t *testing.T) {
 		{"an unknown name", "viewer", "name=none", "0 services, 0 servers"},
 		{"a brief list", "viewer", "brief=true", "22 services, 0 servers, 1 affected: web with 3 servers, verdict"},
 		{"a short list is complete", "viewer", "brief=true&name=10.0.0.31", "20 services, 20 servers, verdict"},
+		{"counts", "viewer", "brief=counts", "22 services, 0 servers, 24 of 25 counted, 1 affected: web with 3 servers, verdict"},
+		{"a short list has no counts", "viewer", "brief=counts&name=web", "1 services, 3 servers, verdict"},
 		{"a name outside of the scope", "deployer", "name=db", "0 services, 0 servers"},
 		{"a deployer gets no verdict", "deployer", "brief=true", "1 services, 3 servers"},
 	} {
