@@ -14,7 +14,7 @@ func (t *table) addBriefStatus(st *Status) {
 	st.Connections, st.Shape, st.Pending = t.connections, t.shape, t.pending
 	st.spec, st.view, st.drained = &t.file.Spec, t.opts.Health.View(), t.drains.verdicts
 	st.Drains = t.drainStatus(time.Now())
-	st.want, st.have = t.want, t.have
+	st.want, st.have, st.Writes.Messages = t.want, t.have, t.kernel.Writes()
 }
 
 // addStatus adds the state of the table, and reports whether it is as desired.
@@ -44,7 +44,7 @@ func (t *table) addStatus(st *Status) (healthy bool) {
 		}
 	}
 
-	st.Writes = directorstatus.WriteStatus{Messages: t.kernel.Writes(), Changes: []directorstatus.ChangeCounts{}}
+	st.Writes.Changes = []directorstatus.ChangeCounts{}
 	for k, n := range t.metrics.counted {
 		st.Writes.Changes = append(st.Writes.Changes, directorstatus.ChangeCounts{Kind: k[0], Result: k[1], Count: n})
 	}

@@ -11,7 +11,7 @@ type serverCount map[string]struct{ serves, failed bool }
 
 func (c *serverCount) add(svc *api.Service) {
 	if *c == nil {
-		*c = make(serverCount)
+		*c = make(serverCount, len(svc.Servers))
 	}
 	for i := range svc.Servers {
 		d := &svc.Servers[i]

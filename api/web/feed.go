@@ -39,8 +39,6 @@ type Part struct {
 	// Get returns the state, which is encoded as JSON. If the error has a method HTTPStatus, the page receives that status.
 	Get  func(ctx context.Context) (any, error)
 	Path string // path of a GET request to Options.Source, if Get is nil
-	// Cut removes unused data from a response; nil to keep all.
-	Cut func(answer []byte) []byte
 	// Urgent parts update the others when they change, such as events.
 	Urgent bool
 }
@@ -127,15 +125,8 @@ func (f *feed) ask(ctx context.Context, p *Part) []byte {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	status, b, err := f.read(ctx, p)
-	if err == nil && status == http.StatusOK && p.Cut != nil {
-		b = p.Cut(b)
-	}
-	var line bytes.Buffer
-	if err == nil {
-		err = json.Compact(&line, b)
-	}
 	if err == nil && status == http.StatusOK {
-		return line.Bytes()
+		return b
 	}
 	var reply struct {
 		Error string `json:"error"`
@@ -147,10 +138,15 @@ func (f *feed) ask(ctx context.Context, p *Part) []byte {
 	return b
 }
 
-// read returns the JSON of a part, or an object with an error, and the HTTP status.
+// read returns the JSON of a part on one line, or an object with an error, and the HTTP status.
 func (f *feed) read(ctx context.Context, p *Part) (status int, b []byte, err error) {
 	if p.Get == nil {
-		return get(ctx, f.source, p.Path)
+		status, b, err = get(ctx, f.source, p.Path)
+		var line bytes.Buffer
+		if err == nil {
+			err = json.Compact(&line, b)
+		}
+		return status, line.Bytes(), err
 	}
 	status = http.StatusOK
 	v, err := p.Get(ctx)
@@ -230,23 +226,5 @@ func (f *feed) live(w http.ResponseWriter, r *http.Request, p person, first any)
 		case <-r.Context().Done():
 			return
 		}
-	}
-}
-
-// Without returns a Cut that removes keys from an object.
-func Without(keys ...string) func([]byte) []byte {
-	return func(b []byte) []byte {
-		var m map[string]json.RawMessage
-		if json.Unmarshal(b, &m) != nil {
-			return b
-		}
-		for _, k := range keys {
-			delete(m, k)
-		}
-		out, err := json.Marshal(m)
-		if err != nil {
-			return b
-		}
-		return out
 	}
 }

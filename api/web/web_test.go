@@ -68,7 +68,7 @@ func reach(t *testing.T, a netip.AddrPort) {
 
 func site(o Options) *Site {
 	o.Kind, o.Source = "director", daemon()
-	o.Parts = []Part{{Name: "status", Path: "/v1/status", Cut: Without("b")}, {Name: "cluster", Path: "/v1/cluster"}}
+	o.Parts = []Part{{Name: "status", Path: "/v1/status"}, {Name: "cluster", Path: "/v1/cluster"}}
 	return New(o)
 }
 
@@ -132,7 +132,8 @@ func TestPublicRequests(t *testing.T) {
 			got[event] = text
 		}
 	}
-	for event, want := range map[string]string{"hello": `{"kind":"director","version":"","host":"here","operator":false}`, "status": `{"a":1}`, "cluster": `{"no_answer":"alone","status":404}`} {
+	for event, want := range map[string]string{"hello": `{"kind":"director","version":"","host":"here","operator":false}`, "status": `{"a":1,"b":2}`,
+		"cluster": `{"no_answer":"alone","status":404}`} {
 		if got[event] != want {
 			t.Errorf("%s: got %s, want %s", event, got[event], want)
 		}
@@ -379,11 +380,11 @@ func (r refusal) HTTPStatus() int { return int(r) }
 
 func TestPartsOfFunctions(t *testing.T) {
 	for want, get := range map[string]func(context.Context) (any, error){
-		`{"a":1}`:                          func(context.Context) (any, error) { return map[string]int{"a": 1, "b": 2}, nil },
+		`{"a":1}`:                          func(context.Context) (any, error) { return map[string]int{"a": 1}, nil },
 		`{"no_answer":"no","status":503}`:  func(context.Context) (any, error) { return nil, refusal(503) },
 		`{"no_answer":"EOF","status":500}`: func(context.Context) (any, error) { return nil, io.EOF },
 	} {
-		f := newFeed(nil, []Part{{Name: "x", Get: get, Cut: Without("b")}})
+		f := newFeed(nil, []Part{{Name: "x", Get: get}})
 		if got := string(f.ask(t.Context(), &f.parts[0])); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

@@ -72,7 +72,7 @@ func (s *Server) unconfirmed(done []string) string {
 func (s *Server) serveTable(ctx context.Context, r siteview.TableRequest) ([]byte, error) {
 	switch r.Op {
 	case "list":
-		return s.View.Counters(ctx)
+		return s.View.Counters(ctx, r.OnlyTraffic)
 	case "zero":
 		return []byte("{}"), s.resetLocal(ctx, r.Service)
 	case "timeouts":

@@ -21,15 +21,16 @@ const shownEvents = 200
 // New returns the web page of a director. metrics is from [apiserver.Server.Monitoring].
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
 	changes := changer{director: d.Balancer(), log: log}
+	poller := siteview.NewPoller(d.View)
 	return web.New(web.Options{
 		Change: changes.change, API: d.UserHandler(), Monitor: d.Files.Monitor,
 		Kind: "director", Version: process.Version(), Default: httpconf.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
-			part("status", d.View.Status, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
+			part("status", d.View.StatusWithoutTables),
 			// Without the drains of all directors: collecting them takes seconds while a director fails.
-			part("cluster", d.View.LocalCluster, "checks"),
-			part("services", d.View.Services),
-			part("verdict", d.View.Verdict),
+			part("cluster", d.View.ClusterWithoutChecks),
+			part("services", func(ctx context.Context) (*serviceList, error) { return listOf(poller.Services(ctx)) }),
+			part("verdict", poller.Verdict),
 			part("routing", func(ctx context.Context) (*gossip.Routing, error) { return d.View.Routing(ctx), nil }),
 			urgent(part("events", func(context.Context) ([]admin.Event, error) {
 				l := d.Events()
@@ -44,16 +45,12 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 // ChartObserver returns an observer that records the values of one survey in the charts of a page.
 func ChartObserver(site *web.Site) siteview.ServiceObserver { return newChartRows(site.Record) }
 
-// part returns a part of the page: the result of get as JSON, without some keys.
-func part[T any](name string, get func(context.Context) (T, error), without ...string) web.Part {
-	p := web.Part{Name: name, Get: func(ctx context.Context) (any, error) {
+// part returns a part of the page: the result of get as JSON.
+func part[T any](name string, get func(context.Context) (T, error)) web.Part {
+	return web.Part{Name: name, Get: func(ctx context.Context) (any, error) {
 		v, err := get(ctx)
 		return routes.AdjustTimes(v), err
 	}}
-	if len(without) > 0 {
-		p.Cut = web.Without(without...)
-	}
-	return p
 }
 
 func urgent(p web.Part) web.Part {

@@ -29,26 +29,40 @@ const (
 	AllPeers
 )
 
-// of returns the selected ones of all peers.
-func (p PeerSet) of(peers []string, v *view) []string {
-	if p == AllPeers || slices.ContainsFunc(v.full.VIPs, func(vip spec.VIP) bool { return vip.IsAnycast() }) {
-		return peers
-	}
+// peerCounters returns the counters of the selected directors, and the reason for each missing response. A standby only contributes its
+// traffic, so it need not send the real servers without any.
+func (s *Reader) peerCounters(ctx context.Context, v *view, set PeerSet) (got map[string]tableCounters, missing map[string]string) {
+	anycast := slices.ContainsFunc(v.full.VIPs, func(vip spec.VIP) bool { return vip.IsAnycast() })
 	active := slices.Collect(maps.Values(v.active))
-	return slices.DeleteFunc(slices.Clone(peers), func(name string) bool { return !slices.Contains(active, name) })
+	requests := make(map[string]TableRequest)
+	for _, peer := range s.director.Membership.Peers() {
+		if serves := anycast || slices.Contains(active, peer); serves || set == AllPeers {
+			requests[peer] = TableRequest{Op: "list", OnlyTraffic: !serves}
+		}
+	}
+	return askEach[tableCounters](ctx, s, requests)
 }
 
 // AskTables sends a request to all peers at once, so that one that hangs does not use up the time of the others. It returns their
 // responses, and the reason for each missing one.
 func AskTables[T any](ctx context.Context, s *Reader, peers []string,
 	r TableRequest) (got map[string]T, missing map[string]string) {
+	requests := make(map[string]TableRequest, len(peers))
+	for _, peer := range peers {
+		requests[peer] = r
+	}
+	return askEach[T](ctx, s, requests)
+}
+
+// askEach is like [AskTables] with a request for each peer.
+func askEach[T any](ctx context.Context, s *Reader, requests map[string]TableRequest) (got map[string]T, missing map[string]string) {
 	node, limit := s.director.Node, PeerTimeout+s.workTime()
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no response after %s", limit))
 	defer cancel()
 	got = make(map[string]T)
 	var mu sync.Mutex // guards got and missing
 	var all sync.WaitGroup
-	for _, peer := range peers {
+	for peer, r := range requests {
 		all.Go(func() {
 			t, err := gossip.Call[TableRequest, T](gossip.KindTable).Ask(ctx, node, peer, r)
 			mu.Lock()
@@ -115,4 +129,6 @@ type TableRequest struct {
 	Op       string       `json:"op"` // list, zero or timeouts
 	Service  string       `json:"service,omitempty"`
 	Timeouts api.Timeouts `json:"timeouts,omitzero"` // to set
+	// OnlyTraffic allows a list without the real servers that have had no traffic.
+	OnlyTraffic bool `json:"only_traffic,omitempty"`
 }

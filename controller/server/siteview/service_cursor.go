@@ -2,7 +2,6 @@ package siteview
 
 import (
 	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -21,18 +20,19 @@ type serviceCursor struct {
 	table    tableCounters // empty if the kernel lacks it
 	counters serviceCounters
 	servers  []serverCounters
-	checks   map[ipvs.DestKey]healthcheck.LastCheck
+	checks   map[ipvs.DestKey]*healthcheck.LastCheck
 }
 
 // checkResults is [health.Engine.LastChecksOf].
 type checkResults func(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, healthcheck.LastCheck]
 
 func newServiceCursor(listing []ipvs.ServiceEntry, results checkResults) *serviceCursor {
-	c := &serviceCursor{listed: make(map[ipvs.Key]*ipvs.ServiceEntry, len(listing)), results: results, table: make(tableCounters),
-		counters: serviceCounters{Servers: make(map[string]*serverCounters)}, checks: make(map[ipvs.DestKey]healthcheck.LastCheck)}
+	c := &serviceCursor{listed: make(map[ipvs.Key]*ipvs.ServiceEntry, len(listing)), results: results, table: make(tableCounters)}
+	most := 0
 	for i := range listing {
-		c.listed[listing[i].Key] = &listing[i]
+		c.listed[listing[i].Key], most = &listing[i], max(most, len(listing[i].Destinations))
 	}
+	c.counters.Servers, c.checks = make(map[string]*serverCounters, most), make(map[ipvs.DestKey]*healthcheck.LastCheck, most)
 	return c
 }
 
@@ -42,7 +42,9 @@ func (c *serviceCursor) load(key ipvs.Key, text string, drains map[[2]string]dir
 		return
 	}
 	clear(c.checks)
-	maps.Insert(c.checks, c.results(key, nil))
+	for server, x := range c.results(key, nil) {
+		c.checks[server] = &x
+	}
 	clear(c.table)
 	if e := c.listed[key]; e != nil {
 		c.servers = slices.Grow(c.servers[:0], len(e.Destinations))[:len(e.Destinations)]
@@ -56,8 +58,5 @@ func (c *serviceCursor) lastCheck(server ipvs.DestKey) *healthcheck.LastCheck {
 	if c == nil {
 		return nil
 	}
-	if x, ok := c.checks[server]; ok {
-		return new(x)
-	}
-	return nil
+	return c.checks[server]
 }

@@ -183,6 +183,7 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, s
 	}
 	s.Reasons = append(s.Reasons, v.networkReasons(full.Name, "")...)
 	s.Reasons = append(s.Reasons, healthReasons(v.health[full.Key])...)
+	s.Servers = slices.Grow(s.Servers, len(full.RealServers))
 	for j := range full.RealServers {
 		d := v.server(&s, key, full, &full.RealServers[j], from)
 		d.Listed = j < len(base.RealServers) // the members of its pool follow
@@ -272,12 +273,12 @@ func (v *view) kernelErrors(key, server string) []api.Reason {
 	return v.index().errors[[2]string{key, server}]
 }
 
-// entryInUse returns the entry that gets the new connections of a real server, and its forwarding method.
-func (v *view) entryInUse(key string, r *spec.RealServer) (entry ipvs.DestKey, forward string) {
-	entry, forward = r.DestKey, r.Forward.String()
-	for _, p := range v.paths[[2]string{key, r.DestKey.String()}] {
+// entryInUse returns the entry that gets the new connections of a real server, and its forwarding method. server is the text of its key.
+func (v *view) entryInUse(key, server string, r *spec.RealServer) (entry, forward string) {
+	entry, forward = server, r.Forward.String()
+	for _, p := range v.paths[[2]string{key, server}] {
 		if !p.Switched {
-			entry, forward = p.Old.DestKey, p.Old.Forward.String()
+			entry, forward = p.Old.DestKey.String(), p.Old.Forward.String()
 		}
 	}
 	return entry, forward
@@ -285,9 +286,10 @@ func (v *view) entryInUse(key string, r *spec.RealServer) (entry ipvs.DestKey, f
 
 // server returns the state of a real server of the service. key is the text of the service's key.
 func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.RealServer, from string) api.Server {
-	entry, forward := v.entryInUse(key, r)
-	d := api.Server{Name: r.Name, Server: r.DestKey.String(), Forward: forward, Weight: r.Weight}
-	progress := v.addCounters(s, key, entry.String(), &d, from)
+	server := r.DestKey.String()
+	entry, forward := v.entryInUse(key, server, r)
+	d := api.Server{Name: r.Name, Server: server, Forward: forward, Weight: r.Weight}
+	progress := v.addCounters(s, key, entry, &d, from)
 	d.Reasons = append(d.Reasons, v.kernelErrors(key, d.Server)...)
 	a := v.agentAt(r.Addr)
 	if a != nil {
@@ -374,10 +376,13 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 	listed := !asked // without its table, assume that the kernel matches the specification
 	for name, t := range v.tables {
 		c := t[key]
-		if c == nil || c.Servers[entry] == nil {
+		if c == nil {
 			continue
 		}
 		x := c.Servers[entry]
+		if x == nil {
+			continue
+		}
 		d.Traffic.Add(x.Traffic)
 		if name == from {
 			d.Weight, listed, progress = x.Weight, true, *x
@@ -535,9 +540,11 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	if svc.Pool == "" {
 		return nil
 	}
-	present := make(map[netip.Addr]bool, len(svc.RealServers))
+	present := make(map[netip.Addr]bool, min(len(svc.RealServers), len(v.agents)))
 	for i := range svc.RealServers {
-		present[svc.RealServers[i].Addr] = true
+		if addr := svc.RealServers[i].Addr; v.agentAt(addr) != nil {
+			present[addr] = true
+		}
 	}
 	for i := range v.agents {
 		a := &v.agents[i]

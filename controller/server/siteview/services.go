@@ -130,7 +130,7 @@ func (s *Reader) newView(ctx context.Context, list lister, peers PeerSet) (*view
 	}
 	v.base, v.full = s.Specifications()
 	if peers != NoPeers {
-		v.tables, out.Missing = AskTables[tableCounters](ctx, s, peers.of(s.director.Membership.Peers(), v), TableRequest{Op: "list"})
+		v.tables, out.Missing = s.peerCounters(ctx, v, peers)
 	}
 	v.local = newServiceCursor(table, s.o.Health.LastChecksOf)
 	if unlisted == nil {
@@ -185,11 +185,17 @@ func setOwner(s *api.Service, source string) {
 	}
 }
 
-// Counters returns the counters of this director's table as JSON, for another director.
-func (s *Reader) Counters(ctx context.Context) ([]byte, error) {
+// Counters returns the counters of this director's table as JSON, for another director. See [TableRequest] for onlyTraffic.
+func (s *Reader) Counters(ctx context.Context, onlyTraffic bool) ([]byte, error) {
 	table, err := s.director.Planner.Table(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if onlyTraffic {
+		unused := func(d ipvs.DestinationEntry) bool { return trafficOf(&d.Stats) == api.Traffic{} }
+		for i := range table {
+			table[i].Destinations = slices.DeleteFunc(table[i].Destinations, unused)
+		}
 	}
 	st, err := s.director.Controller.BriefStatus(ctx)
 	if err != nil { // the controller is busy: return the counters without drains

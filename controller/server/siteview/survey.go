@@ -90,14 +90,23 @@ func (s *Reader) survey(ctx context.Context, list lister, observers ...ServiceOb
 	if err != nil {
 		return nil, 0, err
 	}
+	site.Tally, servers, err = s.tally(ctx, list, observers...)
+	if err != nil {
+		return nil, 0, err
+	}
+	return site, servers, nil
+}
+
+// tally evaluates the services with the table of this director. servers is the number of real servers.
+func (s *Reader) tally(ctx context.Context, list lister, observers ...ServiceObserver) (t *verdict.Tally, servers int, err error) {
 	v, head, err := s.newView(ctx, list, NoPeers)
 	if err != nil {
 		return nil, 0, err
 	}
-	site.Tally = new(verdict.Tally)
+	t = new(verdict.Tally)
 	s.servicesWithOwners(v)(func(svc *api.Service) {
 		servers += len(svc.Servers)
-		site.Tally.Add(svc)
+		t.Add(svc)
 		for _, observer := range observers {
 			observer.Add(svc)
 		}
@@ -105,5 +114,5 @@ func (s *Reader) survey(ctx context.Context, list lister, observers ...ServiceOb
 	for _, observer := range observers {
 		observer.End(head.Counted)
 	}
-	return site, servers, nil
+	return t, servers, nil
 }
