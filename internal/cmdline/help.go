@@ -24,18 +24,20 @@ const (
 )
 
 // UseHelp makes the library print help with [ShortHelp], or with [Help] after [HelpAll].
-var UseHelp = sync.OnceFunc(func() {
-	cli.HelpPrinter = func(w io.Writer, _ string, data any) {
-		width, format := unlimited, ShortHelp
-		if full, ok := w.(fullHelp); ok {
-			w, format = full.Writer, Help
-		}
-		if f, ok := quoting.Unfiltered(w).(*os.File); ok {
-			width = terminalWidth(f)
-		}
-		_, _ = io.WriteString(w, format(data, width))
+func UseHelp() { useHelp.Do(func() { cli.HelpPrinter = printHelp }) }
+
+var useHelp sync.Once
+
+func printHelp(w io.Writer, _ string, data any) {
+	width, format := unlimited, ShortHelp
+	if full, ok := w.(fullHelp); ok {
+		w, format = full.Writer, Help
 	}
-})
+	if f, ok := quoting.Unfiltered(w).(*os.File); ok {
+		width = terminalWidth(f)
+	}
+	_, _ = io.WriteString(w, format(data, width))
+}
 
 // terminalWidth returns the width for text that is written to f. If that is a pipe, such as to a pager, it uses the terminal of the other streams.
 func terminalWidth(f *os.File) int {

@@ -56,16 +56,13 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 	queue, stop := newLogQueue(withPriorities(stderr)), make(chan struct{})
 	defer close(stop)
 	a := &cli.App{
-		Name:            d.Name,
-		Usage:           d.Usage,
-		UsageText:       usage,
-		Description:     cmdline.WithExamples(d.Description, examples),
-		Version:         process.Version(),
-		HideHelpCommand: true,
-		Writer:          stdout,
-		ErrWriter:       stderr,
-		ExitErrHandler:  func(*cli.Context, error) {},
-		OnUsageError:    func(_ *cli.Context, err error, _ bool) error { return cli.Exit(err, ExitUsage) },
+		Name:        d.Name,
+		Usage:       d.Usage,
+		UsageText:   usage,
+		Description: cmdline.WithExamples(d.Description, examples),
+		Version:     process.Version(),
+		Writer:      stdout,
+		ErrWriter:   stderr,
 		Flags: append(flags,
 			&cli.StringFlag{Name: "log-level", Value: "info", Usage: "lowest `LEVEL` that is logged: debug, info, warn, error"},
 			&cli.StringFlag{Name: "log-format", Value: "text", Usage: "`FORMAT` of the log: text, json"},
@@ -94,8 +91,7 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 			return d.serve(c, problem.Recording(log), queue)
 		},
 	}
-	cmdline.UseHelp()
-	err := a.Run(args)
+	err := cmdline.RunFlat(a, args)
 	if stderr == queue {
 		defer queue.flush()
 	}
