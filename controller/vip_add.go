@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/controller/kernel"
@@ -38,7 +39,7 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 		s.log.Error("failed to reconcile the VIPs", "error", err)
 		return
 	}
-	s.onHost = addressSet(addrs)
+	s.setOnHost(addressSet(addrs))
 	entries := byAddress(addrs)
 
 	var due []*vip
@@ -208,6 +209,7 @@ func (s *vips) addBatch(ctx context.Context, batch []*vip) {
 		return
 	}
 	errs := s.kernel.Renew(ctx, addressesOf(batch), life)
+	s.pauses.changed, s.pauses.written = time.Now(), time.Now()
 	if !s.leased(group) { // the process may have been suspended since the first check
 		s.withdrawAll(ctx, batch)
 		return

@@ -69,7 +69,7 @@ type vipGroups struct {
 	groups   []string         // groups of the file, sorted
 	roles    map[string]*role // by group
 	deferred []roleChange     // calls of SetRole that wait for the end of a pass
-	renewal  *time.Ticker
+	renewal  *wakeup.Ticker
 	started  time.Time
 	stopping bool
 	ended    bool // serve must not change anything from now on
@@ -162,7 +162,7 @@ func (g *vipGroups) start(ctx context.Context, left *owned.State) {
 	g.acquire()
 	defer g.release()
 	g.started = time.Now()
-	g.renewal = time.NewTicker(g.file.Director.VIPLifetime / renewals)
+	g.renewal = wakeup.NewTicker(g.file.Director.VIPLifetime / renewals)
 	go g.serve(ctx)
 
 	g.vips.owned = left.VIPs
@@ -182,14 +182,17 @@ func (g *vipGroups) start(ctx context.Context, left *owned.State) {
 // serve changes roles and renews VIPs until end is called. Once ctx has ended, it rejects changes to active.
 func (g *vipGroups) serve(ctx context.Context) {
 	defer close(g.served)
+	var resume <-chan time.Time // ends a pause of the renewals
 	for {
 		select {
 		case <-g.quit:
 			return
 		case <-g.renewal.C:
-			g.renew(context.WithoutCancel(ctx))
+			resume = g.renew(context.WithoutCancel(ctx), true)
+		case <-resume:
+			resume = g.renew(context.WithoutCancel(ctx), true)
 		case <-g.renewNow:
-			g.renew(context.WithoutCancel(ctx))
+			resume = g.renew(context.WithoutCancel(ctx), false)
 		case rc := <-g.roleChanges:
 			g.acquire()
 			if !g.ended {
@@ -220,19 +223,26 @@ func (g *vipGroups) end() {
 // requestRenewal makes serve renew the VIPs. It does not need the lock.
 func (g *vipGroups) requestRenewal() { wakeup.Signal(g.renewNow) }
 
-// renew renews the VIPs of this director, and removes those that it may no longer hold.
-func (g *vipGroups) renew(ctx context.Context) {
+// renew renews the VIPs of this director, and removes those that it may no longer hold. If it postpones the renewal for a pause, it
+// returns a channel that receives a value at its end.
+func (g *vipGroups) renew(ctx context.Context, mayPause bool) (resume <-chan time.Time) {
 	g.acquire()
 	defer g.release()
 	if g.ended {
-		return
+		return nil
 	}
-	g.vips.renew(ctx)
+	g.vips.removeExpired(ctx)
+	if end := g.vips.pauseEnd(); mayPause && !end.IsZero() {
+		resume = time.After(time.Until(end))
+	} else {
+		g.vips.renew(ctx)
+	}
 	if g.opts.clustered() {
 		g.announce()
 		g.updateFence()
 		g.reportSummary()
 	}
+	return resume
 }
 
 // setRole executes a call of [Controller.SetRole].

@@ -12,8 +12,8 @@ import (
 	"github.com/drover-lb/drover/controller/kernel"
 )
 
-// renew extends the lifetime of all VIPs that are held, and removes those that this director may no longer hold.
-func (s *vips) renew(ctx context.Context) {
+// removeExpired removes the VIPs that this director may no longer hold.
+func (s *vips) removeExpired(ctx context.Context) {
 	var expired []*vip
 	stuck := false // further calls would fail, too
 	leased := s.currentLeases()
@@ -27,8 +27,12 @@ func (s *vips) renew(ctx context.Context) {
 		}
 	}
 	s.withdrawAll(ctx, expired)
+}
+
+// renew extends the lifetime of all VIPs that are held.
+func (s *vips) renew(ctx context.Context) {
 	on := make(map[time.Duration][]*vip)
-	leased = s.currentLeases() // the removals may have taken long
+	leased, began := s.currentLeases(), time.Now()
 	for _, v := range s.known {
 		if v.held && leased(v.key) {
 			on[s.lifetime(v.key)] = append(on[s.lifetime(v.key)], v)
@@ -37,6 +41,7 @@ func (s *vips) renew(ctx context.Context) {
 	for _, life := range slices.Sorted(maps.Keys(on)) {
 		s.extend(ctx, on[life], life)
 	}
+	s.pauses.written, s.pauses.took = time.Now(), time.Since(began)
 }
 
 // extend renews VIPs that have the same lifetime.
