@@ -30,5 +30,6 @@
 //
 //	type 1 | epoch 8 | number 8 | kind 1 | length 1, name of the sender | length 1, name of the receiver | payload
 //
-// with integers in big endian. Types are in envelope.go, the format of records in records.go.
+// with integers in big endian. Types are in envelope.go, the encryption of datagrams in datagram.go,
+// and the format of records in records.go.
 package cluster

@@ -46,8 +46,9 @@ const envelopeFixed = 1 + 8 + 8 + 1 + 1 + 1
 
 func (e *envelope) size() int { return envelopeFixed + len(e.from) + len(e.to) + len(e.payload) }
 
-func (e *envelope) encode() []byte {
-	b := make([]byte, 0, e.size())
+func (e *envelope) encode() []byte { return e.appendTo(make([]byte, 0, e.size())) }
+
+func (e *envelope) appendTo(b []byte) []byte {
 	b = append(b, byte(e.typ))
 	b = binary.BigEndian.AppendUint64(b, e.epoch)
 	b = binary.BigEndian.AppendUint64(b, e.count)

@@ -97,6 +97,7 @@ func (n *Node) applyForgottenLocked(name string) (changed bool) {
 		return changed
 	}
 	delete(n.members, name)
+	n.memberChanges++
 	return changed || m != nil
 }
 

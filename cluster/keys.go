@@ -3,11 +3,13 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"crypto/cipher"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 
@@ -16,8 +18,9 @@ import (
 
 // ring wraps memberlist's keyring, and stores the keys in a file.
 type ring struct {
-	ring *memberlist.Keyring
-	file string
+	ring    *memberlist.Keyring
+	file    string
+	ciphers atomic.Pointer[[]cipher.AEAD] // of keys
 
 	mu   sync.Mutex // guards everything below, and every change of ring
 	keys [][]byte   // the keys of ring; never modified in place
@@ -35,7 +38,11 @@ func newKeyring(keys [][]byte, file string) (*ring, error) {
 	if len(k.keys) > 0 {
 		primary = k.keys[0]
 	}
-	var err error
+	ciphers, err := newCiphers(k.keys)
+	if err != nil {
+		return nil, err
+	}
+	k.ciphers.Store(&ciphers)
 	k.ring, err = memberlist.NewKeyring(k.keys, primary)
 	return k, err
 }
@@ -62,6 +69,10 @@ func (k *ring) index(fp string) int {
 
 // set writes the file, then applies f to the ring.
 func (k *ring) set(keys [][]byte, f func() error) error {
+	ciphers, err := newCiphers(keys)
+	if err != nil {
+		return err
+	}
 	if k.file != "" {
 		if err := keyring.WriteFile(k.file, keys); err != nil {
 			return err
@@ -71,6 +82,7 @@ func (k *ring) set(keys [][]byte, f func() error) error {
 		return err
 	}
 	k.keys = keys
+	k.ciphers.Store(&ciphers)
 	return nil
 }
 

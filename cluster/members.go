@@ -163,6 +163,7 @@ func (n *Node) memberSeen(p *memberlist.Node, state State) {
 		n.tallyLocked(old, -1)
 	}
 	n.members[m.Name] = &m
+	n.memberChanges++
 	if state == Alive {
 		delete(n.gone, m.Name)
 		delete(n.forgotten, m.Name)
@@ -188,6 +189,7 @@ func (n *Node) classifyLocked(m *Member) {
 	if m.State == Alive {
 		return
 	}
+	n.memberChanges++
 	m.State = Failed
 	e := n.records.m[recordID{m.Name, leavingKey}]
 	if !e.removed && len(e.value) == 8 && binary.BigEndian.Uint64(e.value) == m.Start {
@@ -224,7 +226,9 @@ func (n *Node) Members() []Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	out := make([]Member, 0, len(n.members))
-	for _, name := range slices.Sorted(maps.Keys(n.members)) {
+	names := slices.AppendSeq(make([]string, 0, len(n.members)), maps.Keys(n.members))
+	slices.Sort(names)
+	for _, name := range names {
 		out = append(out, *n.members[name])
 	}
 	return out
@@ -348,6 +352,7 @@ func (n *Node) forget() {
 		n.forgotten[name] = forgotten{n.records.forget(name), now.Add(forgottenFor)}
 		delete(n.gone, name)
 		delete(n.members, name)
+		n.memberChanges++
 		delete(n.senders, name)
 		changed = true
 	}

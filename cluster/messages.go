@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -58,7 +59,7 @@ func (g gossip) NotifyMsg(b []byte) {
 		n.metrics.drop(kind, dropReplayed, 1)
 		return
 	}
-	n.metrics.messages.WithLabelValues("in", e.typ.String(), kind).Inc()
+	n.metrics.countMessage(&n.metrics.datagramsIn, &e)
 	switch e.typ {
 	case msgDatagram, msgReliable:
 		h := n.handlers[e.kind]
@@ -128,8 +129,7 @@ func (n *Node) envelope(typ msgType, to string, kind byte, payload []byte) *enve
 // address of the node, which takes precedence over the one known by gossip; with the zero value, the address of the member is used.
 // MaxDatagram limits the size. Send does not wait for the network.
 func (n *Node) Send(to string, addr netip.AddrPort, kind byte, payload []byte) error {
-	ml := n.ml.Load()
-	if ml == nil {
+	if n.ml.Load() == nil {
 		return ErrNotRunning
 	}
 	if !ValidName(to) {
@@ -149,8 +149,8 @@ func (n *Node) Send(to string, addr netip.AddrPort, kind byte, payload []byte) e
 	if e.size() > MaxDatagram {
 		return fmt.Errorf("failed to send to %q: message has %d bytes, which exceeds the limit of %d", to, len(payload), MaxDatagram-e.size()+len(payload))
 	}
-	n.metrics.messages.WithLabelValues("out", e.typ.String(), kindLabel(kind)).Inc()
-	if err := ml.SendToAddress(memberlist.Address{Addr: addr.String(), Name: to}, e.encode()); err != nil {
+	n.metrics.countMessage(&n.metrics.datagramsOut, e)
+	if _, err := n.transport.WriteToAddress(n.format.seal(e), memberlist.Address{Addr: addr.String(), Name: to}); err != nil {
 		return fmt.Errorf("failed to send to %q at %s: %w", to, addr, err)
 	}
 	return nil
@@ -178,7 +178,7 @@ func (n *Node) stream(ctx context.Context, typ msgType, to string, addr netip.Ad
 	if err := n.streamBytes(ctx, to, addr, e.encode()); err != nil {
 		return fmt.Errorf("failed to send to %q at %s: %w", to, addr, err)
 	}
-	n.metrics.messages.WithLabelValues("out", typ.String(), kindLabel(kind)).Inc()
+	n.metrics.countMessage(&n.metrics.datagramsOut, e)
 	return nil
 }
 
@@ -236,7 +236,7 @@ func (n *Node) Publish(key string, value []byte) error {
 		n.mu.Unlock()
 		return nil
 	}
-	err := n.setLocked(key, entry{value: bytes.Clone(value)})
+	err := n.setLocked(key, entry{value: value})
 	n.mu.Unlock()
 	if errors.Is(err, errFull) {
 		return fmt.Errorf("failed to publish %q: %w (the limits are %d per node and %d bytes in total)", key, err, MaxRecords, maxRecordBytes)
@@ -267,15 +267,50 @@ func (n *Node) tombstone() entry {
 func (n *Node) Records(keys ...string) []Record {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var out []Record
-	for id, e := range n.records.m {
-		if e.removed || id.key[0] == '_' || len(keys) > 0 && !slices.Contains(keys, id.key) {
+	if len(keys) == 0 {
+		return n.recordsLocked(slices.Collect(maps.Keys(n.records.nodes)))
+	}
+	return n.recordsLocked(keys)
+}
+
+// RecordsWithPrefix is like [Node.Records], for the keys that start with a prefix.
+func (n *Node) RecordsWithPrefix(prefix string) []Record {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var keys []string
+	for key := range n.records.nodes {
+		if strings.HasPrefix(key, prefix) {
+			keys = append(keys, key)
+		}
+	}
+	return n.recordsLocked(keys)
+}
+
+func (n *Node) recordsLocked(keys []string) (out []Record) {
+	for i, key := range keys {
+		if strings.HasPrefix(key, "_") || slices.Contains(keys[:i], key) {
 			continue
 		}
-		out = append(out, Record{Node: id.node, Key: id.key, Value: e.value, Version: e.version, State: n.stateLocked(id.node, e.version)})
+		nodes := n.records.nodes[key]
+		for j, node := range nodes {
+			if e := n.records.m[recordID{node, key}]; !e.removed {
+				r := Record{Node: node, Key: key, Value: e.value, Version: e.version, State: n.stateLocked(node, e.version)}
+				out = append(slices.Grow(out, len(nodes)-j), r)
+			}
+		}
 	}
-	slices.SortFunc(out, func(a, b Record) int { return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Key, b.Key)) })
+	if len(keys) > 1 {
+		slices.SortFunc(out, func(a, b Record) int { return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Key, b.Key)) })
+	}
 	return out
+}
+
+// Revision returns a number that increases whenever the members or the records change. Read it before them, to validate what is derived
+// from them later.
+func (n *Node) Revision() uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.memberChanges + n.records.changes
 }
 
 // Record returns one of [Node.Records], in constant time.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"strconv"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -44,6 +45,8 @@ type metrics struct {
 	conflicts prometheus.Counter
 	records   prometheus.Gauge
 	log       *prometheus.CounterVec
+
+	datagramsIn, datagramsOut datagramCounters
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -60,6 +63,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		records:   prometheus.NewGauge(prometheus.GaugeOpts{Name: metricRecords, Help: "Records stored on this node, for all nodes."}),
 		log:       counter(metricLog, "Lines that the gossip library logged, by level.", "level"),
 	}
+	m.datagramsIn.direction, m.datagramsOut.direction = "in", "out"
 	for _, c := range []prometheus.Collector{m.members, m.messages, m.dropped, m.refused, m.bytes, m.conflicts, m.records, m.log} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
@@ -72,4 +76,24 @@ func kindLabel(kind byte) string { return strconv.Itoa(int(kind)) }
 
 func (m *metrics) drop(kind, reason string, n int) {
 	m.dropped.WithLabelValues(kind, reason).Add(float64(n))
+}
+
+// datagramCounters keeps the counters of one direction by kind, because a lookup by labels costs as much as decrypting a datagram.
+type datagramCounters struct {
+	direction string
+	byKind    [256]atomic.Pointer[prometheus.Counter]
+}
+
+// countMessage counts a message in the direction of c.
+func (m *metrics) countMessage(c *datagramCounters, e *envelope) {
+	if e.typ != msgDatagram {
+		m.messages.WithLabelValues(c.direction, e.typ.String(), kindLabel(e.kind)).Inc()
+		return
+	}
+	counter := c.byKind[e.kind].Load()
+	if counter == nil {
+		counter = new(m.messages.WithLabelValues(c.direction, e.typ.String(), kindLabel(e.kind)))
+		c.byKind[e.kind].Store(counter)
+	}
+	(*counter).Inc()
 }

@@ -52,11 +52,13 @@ type Node struct {
 
 	refusals refusals
 
-	keys  *ring
-	alive atomic.Int64 // members, at least 1
+	keys   *ring
+	format packetFormat
+	alive  atomic.Int64 // members, at least 1
 
-	ml      atomic.Pointer[memberlist.Memberlist]
-	running context.Context // of Run; set before ml
+	ml        atomic.Pointer[memberlist.Memberlist]
+	running   context.Context // of Run; set before ml
+	transport *meter          // likewise
 
 	started      atomic.Bool
 	handlers     map[byte]*handler    // not modified after Run
@@ -78,6 +80,7 @@ type Node struct {
 	counter       uint64     // of the last record
 	address       netip.AddrPort
 	members       map[string]*Member
+	memberChanges uint64               // see Revision
 	gone          map[string]time.Time // since when a node, member or not, has not been alive
 	forgotten     map[string]forgotten
 	senders       map[string]*sender
@@ -109,8 +112,13 @@ func New(opt Options) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
+	header, err := memberlist.AddLabelHeaderToPacket(nil, opt.Label)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: %w", err)
+	}
 	n := &Node{
-		opt: opt, log: opt.Log.With("component", "cluster"), metrics: m, keys: keys, ready: make(chan struct{}), onWait: func(error) {},
+		format: packetFormat{label: []byte(opt.Label), header: header, keys: keys},
+		opt:    opt, log: opt.Log.With("component", "cluster"), metrics: m, keys: keys, ready: make(chan struct{}), onWait: func(error) {},
 		handlers: make(map[byte]*handler), serve: make(map[byte]RequestFunc),
 		requests: newQueue(func(r request) int { return len(r.payload) }),
 		streams:  make(chan struct{}, maxSends), large: make(chan struct{}, 1), announceWake: make(chan struct{}, 1), pending: newPending(),
@@ -196,9 +204,13 @@ func (n *Node) Run(ctx context.Context) error {
 		if t == nil {
 			return nil
 		}
+		t.start(n.newDatagramFilter())
 		inner = t
 	}
 	t := newMeter(inner, n.metrics, n.opt.Timing.StreamTimeout)
+	if n.opt.Transport != nil {
+		t.filterPackets(n.newDatagramFilter())
+	}
 	cfg := n.config(t)
 	defer cfg.Logger.SetOutput(io.Discard) // memberlist does not wait for its goroutines, which would log after Run has returned
 	ip, port, err := t.FinalAdvertiseAddr(cfg.AdvertiseAddr, cfg.AdvertisePort)
@@ -215,7 +227,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// This context continues after ctx ends, so that the departure is still announced and acknowledged.
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	n.running = serving
+	n.running, n.transport = serving, t
 	ml, err := memberlist.Create(cfg)
 	if err != nil {
 		_ = t.Shutdown()

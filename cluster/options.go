@@ -142,10 +142,15 @@ const NameRule = "1 to 63 of a-z, 0-9, - and ., not beginning or ending with - o
 
 // ValidName reports whether s can be the name of a node.
 func ValidName(s string) bool {
-	if s == "" || len(s) > MaxName || strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789-.") != "" {
-		return false
+	for i := range len(s) {
+		c := s[i]
+		letter, digit, separator := 'a' <= c && c <= 'z', '0' <= c && c <= '9', c == '-' || c == '.'
+		inner := i > 0 && i < len(s)-1
+		if alphanumeric := letter || digit; !alphanumeric && (!separator || !inner) {
+			return false
+		}
 	}
-	return !strings.ContainsAny(s[:1]+s[len(s)-1:], "-.")
+	return s != "" && len(s) <= MaxName
 }
 
 func orDefault[T comparable](v *T, d T) {

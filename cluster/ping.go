@@ -41,6 +41,7 @@ func Ping(ctx context.Context, label, keyFile string, to netip.AddrPort) (acknow
 		return false, err
 	}
 	defer t.Shutdown()
+	t.start(func([]byte) bool { return false })
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Label, c.Keyring, c.Transport = fmt.Sprintf("ping-%d", time.Now().UnixNano()), label, ring, t
 	c.BindAddr, c.BindPort = own.String(), int(t.advertise.Port())

@@ -69,22 +69,24 @@ func (e entry) compare(o entry) int {
 
 // recordSet is the replicated state. Its merge is commutative, associative and idempotent as long as no limit is reached.
 type recordSet struct {
-	m     map[recordID]entry
-	count map[string]int // records of a node
-	bytes int
+	m       map[recordID]entry
+	count   map[string]int      // records of a node
+	nodes   map[string][]string // by key: the nodes that have such a record, sorted
+	bytes   int
+	changes uint64 // of m
 }
 
 var errFull = errors.New("record limit reached")
 
 func newRecordSet() *recordSet {
-	return &recordSet{m: make(map[recordID]entry), count: make(map[string]int)}
+	return &recordSet{m: make(map[recordID]entry), count: make(map[string]int), nodes: make(map[string][]string)}
 }
 
 func (s *recordSet) cost(id recordID, e entry) int {
 	return len(id.node) + len(id.key) + len(e.value) + 64
 }
 
-// merge stores a state if it is newer than the existing one, and reports whether it did.
+// merge stores a copy of a state if it is newer than the existing one, and reports whether it did.
 func (s *recordSet) merge(id recordID, e entry, now time.Time) (bool, error) {
 	if e.removed && e.expires <= now.Unix() {
 		return false, nil
@@ -104,7 +106,11 @@ func (s *recordSet) merge(id recordID, e entry, now time.Time) (bool, error) {
 	}
 	if !ok {
 		s.count[id.node]++
+		at, _ := slices.BinarySearch(s.nodes[id.key], id.node)
+		s.nodes[id.key] = slices.Insert(s.nodes[id.key], at, id.node)
 	}
+	e.value = bytes.Clone(e.value)
+	s.changes++
 	s.m[id] = e
 	s.bytes += grow
 	return true, nil
@@ -116,7 +122,12 @@ func (s *recordSet) delete(id recordID) {
 		return
 	}
 	delete(s.m, id)
+	s.changes++
 	s.bytes -= s.cost(id, e)
+	s.nodes[id.key] = slices.DeleteFunc(s.nodes[id.key], func(node string) bool { return node == id.node })
+	if len(s.nodes[id.key]) == 0 {
+		delete(s.nodes, id.key)
+	}
 	if s.count[id.node]--; s.count[id.node] == 0 {
 		delete(s.count, id.node)
 	}
@@ -143,9 +154,9 @@ func (s *recordSet) forget(node string) (epoch uint64) {
 }
 
 func (s *recordSet) ids() []recordID {
-	return slices.SortedFunc(maps.Keys(s.m), func(a, b recordID) int {
-		return cmp.Or(strings.Compare(a.node, b.node), strings.Compare(a.key, b.key))
-	})
+	ids := slices.AppendSeq(make([]recordID, 0, len(s.m)), maps.Keys(s.m))
+	slices.SortFunc(ids, func(a, b recordID) int { return cmp.Or(strings.Compare(a.node, b.node), strings.Compare(a.key, b.key)) })
+	return ids
 }
 
 // The encoding consists of a format byte and items up to the end:
@@ -197,12 +208,14 @@ func appendRecord(b []byte, id recordID, e entry) []byte {
 	return append(b, e.value...)
 }
 
-// decodeState decodes a part of the replicated state, completely or not at all. Values are copied.
+// decodeState decodes a part of the replicated state, completely or not at all. Values refer to b.
 func decodeState(b []byte) (items []item, err error) {
 	r := reader{b: b}
 	if f := r.byte(); r.err != nil || f != stateFormat {
 		return nil, fmt.Errorf("state of unknown format %d", f)
 	}
+	const typicalItem = 128 // bytes
+	items = slices.Grow(items, min(len(b)/typicalItem, MaxRecords))
 	for len(r.b) > 0 {
 		tag := r.byte()
 		name := string(r.take(int(r.byte())))
@@ -222,7 +235,7 @@ func decodeState(b []byte) (items []item, err error) {
 				if n > MaxValue {
 					return nil, fmt.Errorf("record %q of %s: value has %d bytes, which exceeds the limit of %d", id.key, id.node, n, MaxValue)
 				}
-				e.value = bytes.Clone(r.take(int(n)))
+				e.value = r.take(int(n))
 			}
 			if r.err == nil && !validKey(id.key) {
 				return nil, fmt.Errorf("record %q of %s: key must be %s", id.key, id.node, keyRule)

@@ -83,7 +83,7 @@ func (n *Node) encodeRecordsLocked(ids []recordID) []byte {
 func (n *Node) encodeStateLocked() []byte {
 	now := n.opt.now()
 	muted := n.mutedLocked() != nil
-	b := []byte{stateFormat}
+	b := append(make([]byte, 0, n.records.bytes), stateFormat) // a record costs more than its encoding
 	for name, s := range n.senders {
 		if _, gone := n.gone[name]; !gone && s.epoch != 0 {
 			b = appendNode(b, nodeInfo{name: name, epoch: s.epoch})
@@ -210,6 +210,7 @@ func (n *Node) raiseLocked(seen uint64) {
 			n.counter++
 			e.version = Version{n.epoch, n.counter}
 			n.records.m[id] = e
+			n.records.changes++
 			n.distributeLocked(id)
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 const (
@@ -25,6 +28,7 @@ type socketTransport struct {
 	advertise netip.AddrPort
 	tcp       *net.TCPListener
 	udp       *net.UDPConn
+	reader    *udpReader
 	packets   chan *memberlist.Packet
 	streams   chan net.Conn
 	done      chan struct{}
@@ -61,17 +65,20 @@ func listenOnce(bind, advertise netip.AddrPort) (*socketTransport, error) {
 		tcp.Close()
 		return nil, fmt.Errorf("failed to listen: %w", err)
 	}
+	reader, err := newUDPReader(udp)
+	if err != nil {
+		return nil, errors.Join(err, tcp.Close(), udp.Close())
+	}
 	_ = udp.SetReadBuffer(udpBuffer) // the kernel silently limits it (net.core.rmem_max); a smaller buffer works too
 	if !advertise.IsValid() {
 		advertise = at
 	}
 	t := &socketTransport{
-		advertise: advertise, tcp: tcp, udp: udp,
+		advertise: advertise, tcp: tcp, udp: udp, reader: reader,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
 	}
 	t.dialing, t.stop = context.WithCancel(context.Background())
 	t.wg.Go(t.accept)
-	t.wg.Go(t.receive)
 	return t, nil
 }
 
@@ -120,20 +127,23 @@ func (t *socketTransport) pause(err error) bool {
 	}
 }
 
-func (t *socketTransport) receive() {
-	buf := make([]byte, largestDatagram)
+// start begins to receive packets. memberlist gets those that the filter does not consume.
+func (t *socketTransport) start(filter packetFilter) { t.wg.Go(func() { t.receive(filter) }) }
+
+func (t *socketTransport) receive(filter packetFilter) {
 	for {
-		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
+		packet, err := t.reader.read()
 		if err != nil {
 			if !t.pause(err) {
 				return
 			}
 			continue
 		}
-		if n == 0 {
+		if len(packet) == 0 || filter(packet) {
 			continue
 		}
-		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}
+		wakeMonitor() // changes of members and records can cause much work
+		p := &memberlist.Packet{Buf: bytes.Clone(packet), From: t.reader.sender(), Timestamp: time.Now()}
 		select {
 		case t.packets <- p:
 		case <-t.done:
@@ -160,13 +170,14 @@ func (t *socketTransport) accept() {
 	}
 }
 
-// meter wraps a transport for memberlist: it counts bytes, limits incoming streams, sets a deadline on every
+// meter wraps a transport for memberlist: it counts bytes except for incoming packets, limits incoming streams, sets a deadline on every
 // outgoing stream, and closes all streams when the node stops.
 type meter struct {
 	inner   memberlist.NodeAwareTransport
 	metrics *metrics
-	timeout time.Duration // for outgoing streams
-	packets chan *memberlist.Packet
+	sent    prometheus.Counter // bytes of packets
+	timeout time.Duration      // for outgoing streams
+	packets <-chan *memberlist.Packet
 	streams chan net.Conn
 	done    chan struct{}
 	once    sync.Once
@@ -198,27 +209,42 @@ func newMeter(t memberlist.Transport, m *metrics, timeout time.Duration) *meter 
 		inner = byAddress{t}
 	}
 	w := &meter{
-		inner: inner, metrics: m, timeout: timeout,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
+		inner: inner, metrics: m, sent: m.bytes.WithLabelValues("out", "packet"), timeout: timeout,
+		packets: t.PacketCh(), streams: make(chan net.Conn), done: make(chan struct{}),
 		conns: make(map[*meteredConn]struct{}), perHost: make(map[string]int),
 	}
 	w.wg.Go(w.forward)
 	return w
 }
 
+// filterPackets applies a filter to the packets of a transport that cannot do that itself. It must precede the first call of PacketCh.
+func (w *meter) filterPackets(filter packetFilter) {
+	in, out := w.packets, make(chan *memberlist.Packet)
+	w.packets = out
+	w.wg.Go(func() {
+		for {
+			select {
+			case <-w.done:
+				return
+			case p := <-in:
+				if filter(p.Buf) {
+					continue
+				}
+				select {
+				case out <- p:
+				case <-w.done:
+					return
+				}
+			}
+		}
+	})
+}
+
 func (w *meter) forward() {
-	in := w.metrics.bytes.WithLabelValues("in", "packet")
 	for {
 		select {
 		case <-w.done:
 			return
-		case p := <-w.inner.PacketCh():
-			in.Add(float64(len(p.Buf)))
-			select {
-			case w.packets <- p:
-			case <-w.done:
-				return
-			}
 		case c := <-w.inner.StreamCh():
 			host, _, err := net.SplitHostPort(c.RemoteAddr().String())
 			if err != nil {
@@ -273,7 +299,7 @@ func (w *meter) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 }
 
 func (w *meter) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	w.metrics.bytes.WithLabelValues("out", "packet").Add(float64(len(b)))
+	w.sent.Add(float64(len(b)))
 	return w.inner.WriteToAddress(b, a)
 }
 

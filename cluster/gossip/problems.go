@@ -71,6 +71,14 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text[:maxProblemText], "") + "..."
 }
 
+// AllProblems returns the problems that the live nodes report, sorted by node and topic.
+func AllProblems(n *cluster.Node) (out []Reported) {
+	for _, r := range n.RecordsWithPrefix(problemsPrefix) {
+		out = append(out, ProblemsIn(&r)...)
+	}
+	return out
+}
+
 // ProblemsIn returns the problems in a record; nil if it is of another kind, or if its node is not alive.
 func ProblemsIn(r *cluster.Record) (out []Reported) {
 	topic, ok := strings.CutPrefix(r.Key, problemsPrefix)

@@ -36,8 +36,10 @@ func (k Record[T]) Publish(n *cluster.Node, v T) error {
 func (k Record[T]) Unpublish(n *cluster.Node) { n.Unpublish(k.Key()) }
 
 // All yields the valid records that n has at the time of the call, sorted by node. It includes nodes that have failed or left.
+// The caller must not modify the [cluster.Record].
 func (k Record[T]) All(n *cluster.Node) iter.Seq2[*cluster.Record, *T] {
-	records, c := k.Raw(n), k.cache(n)
+	c := k.cache(n)
+	records := c.list(n, k.Key())
 	return func(yield func(*cluster.Record, *T) bool) {
 		for i := range records {
 			if v, err := c.decode(&records[i]); err == nil && !yield(&records[i], &v) {
@@ -50,8 +52,14 @@ func (k Record[T]) All(n *cluster.Node) iter.Seq2[*cluster.Record, *T] {
 // Alive yields the names and valid records of the live nodes other than except, sorted by name.
 func (k Record[T]) Alive(n *cluster.Node, except ...string) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
-		for r, v := range k.All(n) {
-			if r.State == cluster.Alive && !slices.Contains(except, r.Node) && !yield(r.Node, *v) {
+		c := k.cache(n)
+		records := c.list(n, k.Key())
+		for i := range records {
+			r := &records[i]
+			if r.State != cluster.Alive || slices.Contains(except, r.Node) {
+				continue
+			}
+			if v, err := c.decode(r); err == nil && !yield(r.Node, v) {
 				return
 			}
 		}
@@ -68,9 +76,7 @@ func (k Record[T]) Of(n *cluster.Node, name string) (v T) {
 
 // Raw returns the records without decoding them, for readers that need few of the values, or that count invalid ones.
 func (k Record[T]) Raw(n *cluster.Node) []cluster.Record {
-	records := n.Records(k.Key())
-	k.cache(n).keep(records)
-	return records
+	return slices.Clone(k.cache(n).list(n, k.Key()))
 }
 
 // Decode returns the value in a result of [Record.Raw].
@@ -96,8 +102,10 @@ func (k Record[T]) cache(n *cluster.Node) *recordCache[T] {
 }
 
 type recordCache[T any] struct {
-	mu     sync.Mutex // guards byNode
-	byNode map[string]decoded[T]
+	mu       sync.Mutex       // guards the following fields
+	records  []cluster.Record // at revision; never modified
+	revision uint64           // of the node, which has no records at 0
+	byNode   map[string]decoded[T]
 }
 
 type decoded[T any] struct {
@@ -118,13 +126,20 @@ func (c *recordCache[T]) decode(r *cluster.Record) (T, error) {
 	return x.value, x.err
 }
 
-// keep drops the values of forgotten nodes once there are more values than records.
-func (c *recordCache[T]) keep(records []cluster.Record) {
+// list returns the records with a key. It drops the values of forgotten nodes once there are more values than records.
+func (c *recordCache[T]) list(n *cluster.Node, key string) []cluster.Record {
+	revision := n.Revision()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if revision == c.revision {
+		return c.records
+	}
+	records := n.Records(key)
+	c.records, c.revision = records, revision
 	if len(c.byNode) > len(records) {
 		maps.DeleteFunc(c.byNode, func(name string, _ decoded[T]) bool {
 			return !slices.ContainsFunc(records, func(r cluster.Record) bool { return r.Node == name })
 		})
 	}
+	return records
 }

@@ -3,6 +3,7 @@ package boottime
 
 import (
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,8 +11,9 @@ import (
 // Now returns the time of CLOCK_BOOTTIME. Simulations replace it.
 var Now = func() time.Duration {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		panic("no clock for leases: " + err.Error()) // cannot happen since Linux 2.6.39
+	// A raw call does not wake the runtime's monitor thread for each message about a lease.
+	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); errno != 0 {
+		panic("no clock for leases: " + errno.Error()) // cannot happen since Linux 2.6.39
 	}
 	return time.Duration(ts.Nano())
 }
