@@ -1,7 +1,9 @@
 package gossip
 
 import (
+	"bytes"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"github.com/drover-lb/drover/internal/admin"
@@ -81,11 +83,23 @@ type Heartbeat struct {
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
 	// Gossip is the address of the agent's node, for a director that has restarted and does not know it yet.
 	Gossip netip.AddrPort `json:"gossip,omitzero"`
-	// Sent orders the heartbeats of an agent: microseconds since 1970.
+	// Sent orders the heartbeats of an agent: microseconds since 1970. It must be the last field; see [CutSent].
 	Sent int64 `json:"sent,omitempty"`
 }
 
 // Every returns the interval of heartbeats, between MinHeartbeatInterval and ten seconds.
 func (b *Heartbeat) Every() time.Duration {
 	return min(max(MinHeartbeatInterval, time.Duration(b.EveryMS)*time.Millisecond), 10*time.Second)
+}
+
+// CutSent splits the JSON of a [Heartbeat] into the text before Sent, and its value. text is nil unless that is the last field.
+func CutSent(message []byte) (text []byte, sent int64) {
+	rest, closed := bytes.CutSuffix(message, []byte("}"))
+	colon := bytes.LastIndexByte(rest, ':')
+	text, named := bytes.CutSuffix(rest[:colon+1], []byte(`,"sent":`))
+	sent, err := strconv.ParseInt(string(rest[colon+1:]), 10, 64)
+	if !closed || !named || err != nil {
+		return nil, 0
+	}
+	return text, sent
 }

@@ -28,7 +28,7 @@ const gatewaysInterval = 5 * time.Second
 // AnnounceGateways publishes the [Gateways] of this voter until ctx ends. Only directors know which of them are VIPs.
 func AnnounceGateways(ctx context.Context, n *cluster.Node, o *clusterconf.Options, log *slog.Logger,
 	gateway func(to, from netip.Addr) netip.Addr) {
-	for ok := o.Mode == clusterconf.Lease; ok; ok = wakeup.Sleep(ctx, gatewaysInterval) {
+	for ok := o.Mode == clusterconf.Lease; ok; ok = wakeup.Sleep(ctx, wakeup.Aligned(gatewaysInterval)) {
 		self, _ := n.Member(o.Name)
 		out := make(Gateways)
 		for _, v := range o.Voters {

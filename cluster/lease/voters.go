@@ -36,6 +36,11 @@ type Membership struct {
 	Lists    map[string]election.VoterList // must not be modified
 }
 
+// Equal reports whether both have the same identity and lists.
+func (m Membership) Equal(o Membership) bool {
+	return m.Identity == o.Identity && maps.Equal(m.Lists, o.Lists)
+}
+
 // Voters returns the names in all lists, sorted. During a change, these are the old and the new voters.
 func (m Membership) Voters() (names []string) {
 	for _, l := range m.Lists {

@@ -1,6 +1,7 @@
 package director
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -24,6 +25,10 @@ const (
 	restartGap = 2 * time.Second
 	// slackTTL is how long an agent gets more time after one of its heartbeats was late.
 	slackTTL = 5 * time.Minute
+	// A heartbeat brings forward a check that is due within checkAhead, at most once in minCheckGap. Punctual agents then never let the
+	// timer expire, which costs a wake-up. checkAhead exceeds the time by which a heartbeat may be late.
+	checkAhead  = gossip.MinHeartbeatInterval / 3
+	minCheckGap = gossip.MinHeartbeatInterval / 20
 )
 
 // lateAfter returns the time after the last heartbeat from which on an agent is late. A heartbeat that is slightly late or lost only costs
@@ -37,7 +42,7 @@ func (x *heartbeat) silentAfter() time.Duration { return max(x.Every()*2+x.Every
 // heartbeats receives the heartbeats of the agents on real servers, and passes them to the health checks.
 type heartbeats struct {
 	health *health.Engine
-	first  chan struct{} // capacity 1: there is an agent again
+	check  chan struct{} // capacity 1: run must check the agents
 	// join is called with the first heartbeat of an agent. If all directors restart before gossip has detected their failure, none of their
 	// seeds knows the agents, and they would serve without real servers until the next periodic exchange.
 	join func(name string, at netip.AddrPort)
@@ -49,7 +54,8 @@ type heartbeats struct {
 	ended     map[string]*heartbeat // likewise: recent ones with Last
 	fenced    map[netip.Addr]bool   // see [Director.fencedHosts]
 	nextCheck time.Time             // when run checks next; zero if it does not run, or waits for an agent
-	stalled   time.Time             // when this process was last found to be starved of CPU, which makes heartbeats seem late
+	lastCheck time.Time
+	stalled   time.Time // when this process was last found to be starved of CPU, which makes heartbeats seem late
 }
 
 // checkStall returns whether this process was starved of CPU, and records it. Heartbeats may then have arrived without being read. The
@@ -65,6 +71,7 @@ func (b *heartbeats) checkStall(now time.Time) bool {
 // heartbeat is the last heartbeat of an agent.
 type heartbeat struct {
 	gossip.Heartbeat
+	text   []byte // of its message, without the time; see [gossip.CutSent]
 	when   time.Time
 	late   bool
 	silent bool
@@ -85,7 +92,7 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 }
 
 func newHeartbeats(h *health.Engine, join func(string, netip.AddrPort), recordedDown func(string) map[string]string) *heartbeats {
-	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, recordedDown: recordedDown,
+	return &heartbeats{health: h, check: make(chan struct{}, 1), join: join, recordedDown: recordedDown,
 		agents: map[string]*heartbeat{}, ended: map[string]*heartbeat{}}
 }
 
@@ -100,10 +107,27 @@ func (b *heartbeats) admit(from string, x *heartbeat) bool {
 	return len(b.agents) < maxAgents
 }
 
+// decode returns the heartbeat in a message; nil if it is invalid. Most differ from the last one of their agent only in the time.
+func (b *heartbeats) decode(from string, message []byte) *heartbeat {
+	x := &heartbeat{when: time.Now()}
+	text, sent := gossip.CutSent(message)
+	b.mu.Lock()
+	old := b.agents[from]
+	b.mu.Unlock()
+	if text != nil && old != nil && bytes.Equal(text, old.text) {
+		x.Heartbeat = old.Heartbeat
+		x.Sent = sent
+	} else if json.Unmarshal(message, &x.Heartbeat) != nil || !x.Address.IsValid() {
+		return nil
+	}
+	x.text = text
+	return x
+}
+
 // receive processes a heartbeat.
 func (b *heartbeats) receive(from string, message []byte) {
-	now := &heartbeat{when: time.Now()}
-	if json.Unmarshal(message, &now.Heartbeat) != nil || !now.Address.IsValid() {
+	now := b.decode(from, message)
+	if now == nil {
 		return
 	}
 	if now.DownInRecord {
@@ -127,8 +151,9 @@ func (b *heartbeats) receive(from string, message []byte) {
 	} else {
 		b.join(from, now.Gossip)
 	}
-	if len(b.agents) == 0 {
-		wakeup.Signal(b.first)
+	checkSoon := b.nextCheck.Sub(now.when) < checkAhead && now.when.Sub(b.lastCheck) >= minCheckGap
+	if len(b.agents) == 0 || checkSoon {
+		wakeup.Signal(b.check)
 	}
 	b.agents[from] = now
 	if now.Load != nil && *now.Load >= 0 {
@@ -173,17 +198,16 @@ func (b *heartbeats) setFenced(hosts map[netip.Addr]bool) {
 
 // run detects late and silent agents until ctx ends.
 func (b *heartbeats) run(ctx context.Context) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for {
+		var due <-chan time.Time
+		if !b.pause() {
+			due = time.After(time.Until(b.checkAgents(time.Now()))) // a timer that is reset would still wake the runtime at its old time
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-b.first:
-		case <-timer.C:
-		}
-		if !b.pause() {
-			timer.Reset(time.Until(b.checkAgents(time.Now())))
+		case <-b.check:
+		case <-due:
 		}
 	}
 }
@@ -203,7 +227,7 @@ func (b *heartbeats) pause() bool {
 func (b *heartbeats) checkAgents(now time.Time) (next time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	defer func() { b.nextCheck = next }()
+	defer func() { b.lastCheck, b.nextCheck = now, next }()
 	if b.checkStall(now) {
 		return now.Add(gossip.MinHeartbeatInterval)
 	}

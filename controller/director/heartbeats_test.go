@@ -197,3 +197,17 @@ func TestOvertakenHeartbeatsAreIgnored(t *testing.T) {
 		}
 	})
 }
+
+func TestUnchangedHeartbeatsAreNotDecoded(t *testing.T) {
+	b := newHeartbeats(health.New(health.Options{Prober: bad{}}), func(string, netip.AddrPort) {}, downInRecord)
+	b.receive("s1", []byte(`{"address":"10.0.0.11","load":5,"sent":1}`))
+	first := b.agents["s1"]
+	b.receive("s1", []byte(`{"address":"10.0.0.11","load":5,"sent":2}`))
+	if x := b.agents["s1"]; x.Load != first.Load || x.Sent != 2 {
+		t.Errorf("an unchanged heartbeat was decoded again, or has the wrong time: %+v", x)
+	}
+	b.receive("s1", []byte(`{"address":"10.0.0.11","load":6,"sent":3}`))
+	if x := b.agents["s1"]; *x.Load != 6 {
+		t.Errorf("a change was missed: %+v", x)
+	}
+}

@@ -16,7 +16,7 @@ type Membership struct {
 }
 
 // Directors returns the names of the directors of this cluster, including those that are joining or leaving.
-func (m *Membership) Directors() []string { return m.peers.Membership().Directors }
+func (m *Membership) Directors() []string { return slices.Clone(m.peers.Membership().Directors) }
 
 // Leaving returns the directors that are being removed from the cluster.
 func (m *Membership) Leaving() []string {
@@ -25,7 +25,7 @@ func (m *Membership) Leaving() []string {
 }
 
 // Foreign returns the live nodes of other clusters.
-func (m *Membership) Foreign() []string { return m.peers.Membership().Foreign }
+func (m *Membership) Foreign() []string { return slices.Clone(m.peers.Membership().Foreign) }
 
 // Voters returns the voters in force together with those in this director's file.
 func (m *Membership) Voters() []string {

@@ -137,7 +137,7 @@ func shareName(a, b string) bool {
 func (d *Director) Run(ctx context.Context) {
 	records, stop := d.o.Node.WatchRecords(gossip.TicketsRecord.Key(), gossip.ServerRecord.Key())
 	defer stop()
-	tick := time.NewTicker(checkInterval)
+	tick := wakeup.NewTicker(checkInterval)
 	defer tick.Stop()
 	for due := tick.C; ; {
 		select {

@@ -14,7 +14,7 @@ const vacancyInterval = time.Second
 // followVacancies suppresses resets for the groups that no director holds, until ctx ends. Clients send to the last holder until a
 // successor announces the VIPs, also after that host has rebooted. If it is also a real server, it would reset the others' connections.
 func (r *Recall) followVacancies(ctx context.Context, t Table) {
-	for wakeup.Sleep(ctx, vacancyInterval) {
+	for wakeup.Sleep(ctx, wakeup.Aligned(vacancyInterval)) {
 		for _, group := range r.vacant() {
 			t.SuppressResets(group)
 		}

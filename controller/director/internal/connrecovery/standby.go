@@ -8,6 +8,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/conntable"
 	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -174,7 +175,7 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 			finish()
 			fetching = nil
 		case <-records:
-		case <-time.After(wait):
+		case <-wakeup.After(wait):
 		}
 	}
 }

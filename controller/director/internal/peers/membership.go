@@ -7,11 +7,13 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
 // Membership is a view of who belongs to the cluster. It starts from the voters in force: a file only shows who is joining or leaving.
 type Membership struct {
+	inputs  membershipInputs
 	cluster election.ClusterID
 	inForce []string            // old and new voters of all groups; empty without lists
 	Running map[string][]string // by node: the voters in the file with which its daemon has started
@@ -23,10 +25,31 @@ type Membership struct {
 	Existing  bool     // a live node belongs to a cluster
 }
 
-// Membership returns the current view.
+// membershipInputs identifies everything from which a [Membership] is derived.
+type membershipInputs struct {
+	revision   uint64 // of the node
+	nextVoters *[]string
+	own        lease.Membership
+}
+
+func (a *membershipInputs) equal(b *membershipInputs) bool {
+	return a.revision == b.revision && a.nextVoters == b.nextVoters && a.own.Equal(b.own)
+}
+
+// Membership returns the current view. The caller must not modify it.
 func (p *Peers) Membership() *Membership {
-	m := &Membership{Running: make(map[string][]string), newest: make(map[string][]string)}
-	own := p.election.Membership()
+	inputs := membershipInputs{p.node.Revision(), p.nextVoters.Load(), p.election.Membership()}
+	m := p.membership.Load()
+	if m == nil || !m.inputs.equal(&inputs) {
+		m = p.deriveMembership(&inputs)
+		p.membership.Store(m)
+	}
+	return m
+}
+
+func (p *Peers) deriveMembership(inputs *membershipInputs) *Membership {
+	m := &Membership{inputs: *inputs, Running: make(map[string][]string), newest: make(map[string][]string)}
+	own := inputs.own
 	m.cluster, m.inForce = own.Identity.Cluster(), own.Voters()
 	named := slices.Concat(m.inForce, p.o.Names(), p.newestVoters(), []string{p.o.Name})
 	var others []string // nodes of other clusters

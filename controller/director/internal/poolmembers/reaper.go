@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -83,7 +84,7 @@ func (r *Reaper) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(reapInterval):
+		case <-wakeup.After(reapInterval):
 		}
 		connected := r.reachesMajority()
 		if !connected {

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -75,7 +76,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-members:
-		case <-time.After(interval):
+		case <-wakeup.After(interval):
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/conf/checks"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -79,7 +80,7 @@ func (r *Checker) Result() *gossip.Reach {
 
 // Run tries some real servers in each round, until ctx ends.
 func (r *Checker) Run(ctx context.Context) {
-	tick := time.NewTicker(reachInterval)
+	tick := wakeup.NewTicker(reachInterval)
 	defer tick.Stop()
 	misses, interval := 0, reachInterval
 	var better peerReach

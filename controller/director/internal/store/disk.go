@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 
 // watchDisk reports a disk that is stalled or rejects changes, until ctx ends. It never waits for the disk itself.
 func (f *Follower) watchDisk(ctx context.Context) {
-	tick := time.NewTicker(diskInterval)
+	tick := wakeup.NewTicker(diskInterval)
 	defer tick.Stop()
 	for before := false; ; {
 		select {

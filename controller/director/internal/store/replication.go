@@ -62,7 +62,7 @@ func (f *Follower) Run(ctx context.Context, replaced func(context.Context)) {
 // followPeers catches up with other directors until ctx ends. It may wait for them for seconds.
 func (f *Follower) followPeers(ctx context.Context) {
 	seen := make(map[string]uint64) // by name: the start of a director with which this one has caught up
-	again := time.NewTicker(catchUpInterval)
+	again := wakeup.NewTicker(catchUpInterval)
 	defer again.Stop()
 	for {
 		select {
