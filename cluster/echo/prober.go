@@ -64,7 +64,7 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 	p.round++
 	p.wire.receive(p.replies)
 	p.wire.expireNeighbours()
-	routes := make(routeCache)
+	routes := p.wire.currentRoutes()
 	pause, changed := uint64(Pause(len(probes))/Interval), p.wire.changedLinks()
 	tracks, results := make(map[Target]*track, len(probes)), make([]Result, 0, len(probes))
 	for i := range probes {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -43,6 +44,10 @@ type wire struct {
 	links   <-chan int // indexes of changed interfaces; nil without a subscription
 	closed  chan struct{}
 
+	routing *dump.Generation // of everything that routes depend on
+	cache   routeCache
+	cacheOf uint64 // generation
+
 	neighbours     map[string][]netip.Addr // by link address
 	neighboursRead int                     // entries that expireNeighbours has yet to account for
 }
@@ -54,6 +59,8 @@ func openWire(port uint16, prefix uint32) (*wire, error) {
 	}
 	_ = routes.SetSocketTimeout(Interval) // fails only for an invalid duration
 	w := &wire{port: port, listens: true, prefix: prefix, raw: make(map[int]int), routes: routes, closed: make(chan struct{})}
+	w.routing = dump.NewGeneration(unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV4_RULE,
+		unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_NEXTHOP)
 	w.tap, err = tap.Open(func(fd int) error { return attachFilter(fd, prefix) })
 	if err != nil {
 		routes.Close()
@@ -181,8 +188,18 @@ type route struct {
 	link    int
 }
 
-// routeCache has the routes of one round, by destination and source.
+// routeCache has routes by destination and source.
 type routeCache map[[2]netip.Addr]route
+
+// currentRoutes returns the cache for a round. It keeps the routes to neighbours until the kernel reports a change. Gateways also change
+// without a report: by redirects, and when one of several fails.
+func (w *wire) currentRoutes() routeCache {
+	if generation := w.routing.Poll(); generation != w.cacheOf {
+		w.cache, w.cacheOf = make(routeCache), generation
+	}
+	maps.DeleteFunc(w.cache, func(_ [2]netip.Addr, r route) bool { return r.gateway.IsValid() || !r.source.IsValid() })
+	return w.cache
+}
 
 func (w *wire) lookUp(to, from netip.Addr, cache routeCache) route {
 	r, ok := cache[[2]netip.Addr{to, from}]
@@ -324,5 +341,6 @@ func (w *wire) close() {
 		_ = unix.Close(fd)
 	}
 	w.routes.Close()
+	w.routing.Close()
 	close(w.closed)
 }

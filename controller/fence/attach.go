@@ -25,6 +25,10 @@ func (f *Fence) Repair() error {
 	if f.result.Load() == nil { // no interfaces were set
 		return nil
 	}
+	if f.h.Intact(&f.ingress, &f.egress) && f.Err() == nil {
+		f.removeStale()
+		return nil
+	}
 	return f.verify()
 }
 

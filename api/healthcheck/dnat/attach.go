@@ -64,7 +64,7 @@ func (n *NAT) has(l netlink.Link) bool {
 // attachToUplinks installs the filters on the further interfaces on which replies may arrive. Repair reports failures.
 func (n *NAT) attachToUplinks() {
 	n.sinceListed = 0
-	if n.h.Refresh() != nil {
+	if n.h.RefreshIfChanged() != nil {
 		return
 	}
 	uplinks, _ := n.h.Uplinks()
@@ -101,6 +101,9 @@ func (n *NAT) repair() error {
 	n.sinceListed++
 	if n.sinceListed >= listEvery {
 		n.attachToUplinks()
+	}
+	if n.h.Intact(&n.ingress, &n.egress) {
+		return nil
 	}
 	err := errors.Join(n.ingress.Repair(n.h), n.egress.Repair(n.h))
 	if err != nil {

@@ -98,7 +98,7 @@ func (s *sensors) update() (disturbed bool, err error) {
 	if s.observer == nil {
 		return s.watchAll(s.fallback)
 	}
-	if s.host.Refresh() != nil { // the next call lists the interfaces again
+	if s.host.RefreshIfChanged() != nil { // the next call lists the interfaces again
 		return true, nil
 	}
 	wanted := s.interfaces()

@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
@@ -25,6 +26,9 @@ type Host struct {
 	list func() ([]netlink.Link, error)
 	ns   netns.NsHandle // not open without /proc
 	made map[int]bool   // interfaces to which this Host has added clsact
+
+	changes *dump.Generation // of interfaces and tc filters
+	listed  uint64           // the generation of Links; 0 if unknown
 }
 
 // Connect returns a Host without its list of interfaces. Call Close when done.
@@ -38,7 +42,8 @@ func Connect() (*Host, error) {
 		return nil, fmt.Errorf("failed to set the timeout of the rtnetlink socket: %w", err)
 	}
 	ns, _ := netns.GetFromPath(threadNamespace)
-	return &Host{Handle: h, list: linkwatch.NewLister(h).List, ns: ns, made: make(map[int]bool)}, nil
+	return &Host{Handle: h, list: linkwatch.NewLister(h).List, ns: ns, made: make(map[int]bool),
+		changes: dump.NewGeneration(unix.RTNLGRP_LINK, unix.RTNLGRP_TC)}, nil
 }
 
 // Open is like Connect, and lists the interfaces.
@@ -56,6 +61,7 @@ func Open() (*Host, error) {
 
 // Refresh lists the interfaces.
 func (h *Host) Refresh() (err error) {
+	h.listed = 0
 	h.Links, err = h.list()
 	if err != nil {
 		return fmt.Errorf("failed to list the interfaces: %w", err)
@@ -66,6 +72,7 @@ func (h *Host) Refresh() (err error) {
 // Close closes the connection.
 func (h *Host) Close() {
 	h.Handle.Close()
+	h.changes.Close()
 	_ = h.ns.Close()
 }
 

@@ -28,6 +28,10 @@ type attachment struct {
 	instance *Instance // nil before the first success
 	verified string    // state of the hook when the instance last received a probe
 	err      error
+
+	// The state at which the instance was last found to run; see [Host.Intact].
+	generation uint64 // 0 if unknown
+	tcx        tcx
 }
 
 func (a *attachment) id() ebpf.ProgramID {
@@ -49,6 +53,7 @@ func (s *Set) Put(h *Host, l netlink.Link, p *Program) error {
 		a = &attachment{}
 	}
 	a.link, a.want, a.err = l, p, nil
+	a.generation = 0
 	err := s.reconcile(h, a)
 	switch {
 	case err == nil:
@@ -84,6 +89,7 @@ func (s *Set) reconcile(h *Host, a *attachment) error {
 		}
 	}
 	if k.state() == a.verified {
+		a.generation, a.tcx = h.changes.Last(), k.tcx
 		return nil
 	}
 	if removed, err := k.prune(a.id(), former); err != nil {

@@ -180,3 +180,29 @@ func TestDisciplineRemoved(t *testing.T) {
 		t.Errorf("%d tcx programs, tc filters %v", tcx, tc)
 	}
 }
+
+func TestIntactDetectsChanges(t *testing.T) {
+	for name, change := range map[string]func(*testing.T, netlink.Link){
+		"a tcx program":   func(t *testing.T, l netlink.Link) { ft.AcceptWithTCX(t, l) },
+		"a tc filter":     func(t *testing.T, l netlink.Link) { ft.AcceptWithTC(t, l) },
+		"no discipline":   func(t *testing.T, l netlink.Link) { must(t, netlink.QdiscDel(clsact(l))) },
+		"no interface":    func(t *testing.T, l netlink.Link) { must(t, netlink.LinkDel(l)) },
+		"a disabled link": func(t *testing.T, l netlink.Link) { must(t, netlink.LinkSetDown(l)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h, l := newHost(t)
+			s := &Set{Filter: FenceIngress}
+			must(t, s.Put(h, l, marks))
+			for repairs := 0; !h.Intact(s); repairs++ { // its own changes are reported, too
+				if repairs == 10 {
+					t.Fatal("an unchanged filter never counts as intact")
+				}
+				must(t, s.Repair(h))
+			}
+			change(t, l)
+			if h.Intact(s) || h.Intact(s) {
+				t.Error("the filter counts as intact before a repair")
+			}
+		})
+	}
+}
