@@ -19,6 +19,8 @@ type Syncer interface {
 	handover.Syncer
 	// SyncCounters returns the counters of a sync daemon; [errors.ErrUnsupported] without IPVS.
 	SyncCounters(ipvs.Daemon) (ipvs.SyncCounters, error)
+	// ScheduledConnections returns only the cheapest of these counters.
+	ScheduledConnections() (uint64, error)
 	// ProbeSync waits for a sync datagram of another host; see [ipvs.Client.ProbeSync]. The error is [errors.ErrUnsupported] without IPVS.
 	ProbeSync(ctx context.Context, d ipvs.Daemon, heartbeat bool) (received bool, err error)
 }

@@ -22,6 +22,10 @@ const (
 	// refreshWindow is the number of seconds over which refreshes are averaged. It covers a period with its retries, because clients with
 	// timers often send their packets at the same time.
 	refreshWindow = 15
+	// With fewer than idleConnections open ones, refreshes hardly add to the rate. The expensive counters are then only read every
+	// idleRounds seconds.
+	idleConnections = 3 * refreshPeriod
+	idleRounds      = 10
 )
 
 // syncLoad decides about the length of sync messages.
@@ -64,11 +68,12 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 	var refreshes refreshMeter
 	var last ipvs.SyncCounters
 	var at time.Time
-	for daemon := c.groups.connectionTable().Daemon; wakeup.Sleep(ctx, time.Second); {
+	daemon := c.groups.connectionTable().Daemon
+	for round := 0; wakeup.Sleep(ctx, wakeup.Aligned(time.Second)); round++ {
 		if !c.table.hasServices() {
 			continue
 		}
-		now, err := c.opts.Kernel.SyncCounters(daemon)
+		now, err := c.readSyncCounters(daemon, last, load.busy || round%idleRounds == 0)
 		if err != nil {
 			continue // the passes report an IPVS that is missing
 		}
@@ -94,6 +99,15 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 			c.switchSyncLength(ctx, load.busy)
 		}
 	}
+}
+
+// readSyncCounters returns the current counters. On an idle site, it only updates Scheduled in last, unless all is set.
+func (c *Controller) readSyncCounters(d ipvs.Daemon, last ipvs.SyncCounters, all bool) (_ ipvs.SyncCounters, err error) {
+	if all || c.table.openConnections() >= idleConnections {
+		return c.opts.Kernel.SyncCounters(d)
+	}
+	last.Scheduled, err = c.opts.Kernel.ScheduledConnections()
+	return last, err
 }
 
 // switchSyncLength restarts the master daemon, which discards the messages that it holds back. The connections of a long one

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -20,7 +21,7 @@ type syncSilence struct {
 // followSyncSilence sends heartbeats and receives at most one datagram in each interval, until ctx ends.
 func (c *Controller) followSyncSilence(ctx context.Context) {
 	for c.opts.Sync != nil && ctx.Err() == nil {
-		interval, cancel := context.WithTimeout(ctx, syncProbeInterval)
+		interval, cancel := context.WithTimeout(ctx, wakeup.Aligned(syncProbeInterval))
 		if c.table.hasServices() {
 			daemon, holds := c.groups.syncSender()
 			received, err := c.opts.Kernel.ProbeSync(interval, daemon, holds && c.table.connectionCount() > 0)

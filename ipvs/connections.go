@@ -218,7 +218,7 @@ func (c *Client) listConnections(ctx context.Context, name string, parse func(na
 		return fmt.Errorf("failed to list connections: %w", err)
 	}
 	defer file.Close()
-	for conn, err := range decodeConnections(file, parse) {
+	for conn, err := range decodeConnections(&pageReader{file: file}, parse) {
 		if err == nil {
 			err = context.Cause(ctx)
 		}
@@ -230,4 +230,23 @@ func (c *Client) listConnections(ctx context.Context, name string, parse func(na
 		}
 	}
 	return nil
+}
+
+// pageReader reads a table of procfs, and omits the read that would only return the end. For that, the kernel would walk all buckets again.
+type pageReader struct {
+	file  io.Reader
+	ended bool
+	split bool // the last read filled its buffer, so the next one may only return the rest of a page
+}
+
+// Read implements [io.Reader]. The kernel fills a page with whole lines (seq_read_iter), so only the last page can be half empty.
+func (r *pageReader) Read(b []byte) (int, error) {
+	const page = 4096 // at least
+	if r.ended {
+		return 0, io.EOF
+	}
+	n, err := r.file.Read(b)
+	r.ended = n < page/2 && len(b) >= page && !r.split
+	r.split = n == len(b)
+	return n, err
 }

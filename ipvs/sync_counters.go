@@ -28,17 +28,9 @@ type SyncCounters struct {
 // SyncCounters returns the counters for the daemons with the group and port of d.
 func (c *Client) SyncCounters(d Daemon) (out SyncCounters, err error) {
 	err = c.inNetNS(func() error {
-		// The totals of other files lag by up to 2 s before Linux 6.2, and can be reset.
-		stats, err := os.ReadFile("/proc/thread-self/net/ip_vs_stats_percpu")
+		out.Scheduled, err = scheduledConnections()
 		if err != nil {
 			return err
-		}
-		cpus, _, _ := strings.Cut(string(stats), "~")
-		for line := range strings.Lines(cpus) {
-			if fields := strings.Fields(line); len(fields) > 1 {
-				n, _ := strconv.ParseUint(fields[1], 16, 64) // 0 in the header
-				out.Scheduled += n
-			}
 		}
 		out.Sent = sentConnections(d.Group)
 		sockets, err := udpsockets.Open(netip.AddrPortFrom(d.Group, d.Port))
@@ -51,6 +43,28 @@ func (c *Client) SyncCounters(d Daemon) (out SyncCounters, err error) {
 		return nil
 	})
 	return out, err
+}
+
+// ScheduledConnections returns [SyncCounters.Scheduled], at a fraction of the cost of all counters.
+func (c *Client) ScheduledConnections() (n uint64, err error) {
+	err = c.inNetNS(func() error {
+		n, err = scheduledConnections()
+		return err
+	})
+	return n, err
+}
+
+func scheduledConnections() (sum uint64, err error) {
+	// The totals of other files lag by up to 2 s before Linux 6.2, and can be reset.
+	stats, err := os.ReadFile("/proc/thread-self/net/ip_vs_stats_percpu")
+	cpus, _, _ := strings.Cut(string(stats), "~")
+	for line := range strings.Lines(cpus) {
+		if fields := strings.Fields(line); len(fields) > 1 {
+			n, _ := strconv.ParseUint(fields[1], 16, 64) // 0 in the header
+			sum += n
+		}
+	}
+	return sum, err
 }
 
 // sentConnections returns [SyncCounters.Sent] for the address family of group. The kernel has no counters for the master daemon's socket.
