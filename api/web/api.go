@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/access/origin"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -112,7 +113,7 @@ func (g *apiGate) cancelIfRemoved(ctx context.Context, cancel context.CancelFunc
 	defer cancel()
 	for g.keys.still(r, u) {
 		select {
-		case <-time.After(access.ReloadInterval):
+		case <-wakeup.After(access.ReloadInterval):
 		case <-ctx.Done():
 			return
 		}

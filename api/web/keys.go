@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // person is the user of a request.
@@ -41,7 +42,7 @@ func (k *keys) watch(ctx context.Context, m *access.Monitor) {
 	for {
 		m.SetReport(k.Current().Report(time.Now()))
 		select {
-		case <-time.After(access.ReloadInterval):
+		case <-wakeup.After(access.ReloadInterval):
 		case <-ctx.Done():
 			return
 		}

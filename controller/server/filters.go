@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/controller/portmark"
 	"github.com/drover-lb/drover/controller/shortcut"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // filterInterval is how often the director reads the programs of its interfaces. The kernel does not report changes of tcx programs.
@@ -60,7 +61,7 @@ func (f *filters) closeFence() {
 // keepRunning keeps the filters before the programs of other applications, until ctx ends. The controller reports the errors of the fence
 // and of port lists; this reports the others.
 func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog.Logger) {
-	tick := time.NewTicker(filterInterval)
+	tick := wakeup.NewTicker(filterInterval)
 	defer tick.Stop()
 	for {
 		select {

@@ -76,7 +76,7 @@ func (t *Updater) Status() (*Status, error) {
 
 // Run updates the speaker until ctx ends. To withdraw routes before that, call Set and wait.
 func (t *Updater) Run(ctx context.Context) {
-	tick := time.NewTicker(heartbeatInterval)
+	tick := wakeup.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	var c *Client
 	var socket string

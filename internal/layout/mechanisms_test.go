@@ -89,6 +89,23 @@ func TestSmallProgramsHaveFewDependencies(t *testing.T) {
 	}
 }
 
+// A call of reflect.Value.MethodByName, as in text/template, makes the linker keep every exported method: 4 MB of locked memory.
+func TestDaemonsLetTheLinkerDropMethods(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
+	for _, program := range []string{"drover-director", "drover-realserver"} {
+		build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-dumpdep", "-o", os.DevNull, "../../cmd/"+program)
+		out, err := build.CombinedOutput()
+		if err != nil {
+			t.Fatalf("go build for %s: %v", program, err)
+		}
+		if line := regexp.MustCompile(`.*<ReflectMethod>.*`).Find(out); line != nil {
+			t.Errorf("%s looks up methods by reflection: %s", program, line)
+		}
+	}
+}
+
 // go test succeeds if a name matches no test, so a renamed test would silently stop running.
 func TestMakefilesNameNoTests(t *testing.T) {
 	const limit = 250

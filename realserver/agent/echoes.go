@@ -4,10 +4,10 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/echo"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -26,7 +26,7 @@ func (m *member) sendEchoes(ctx context.Context, status func() realserver.Status
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(echo.Interval):
+		case <-wakeup.After(echo.Interval):
 		}
 		select {
 		case <-changed:

@@ -40,6 +40,9 @@ type lostListener struct {
 // step is like [listening.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
 func (t *listenerTracker) step(services []listening.Service, listeners []listening.Listener,
 	own netip.Addr) (map[listening.Service]string, bool) {
+	if len(t.down) == 0 && t.Unchanged(services, listeners) {
+		return nil, false
+	}
 	now := time.Now()
 	down, changed := t.Step(services, listeners)
 	if changed {

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver/listening"
 )
 
@@ -43,7 +44,7 @@ func (m *member) watchPorts(ctx context.Context, cfg func() *agentconf.Config) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(portsInterval):
+		case <-wakeup.After(portsInterval):
 		}
 		lists = m.portLists(cfg().AllPools())
 		listeners, err := sockets.Listeners(slices.Concat(lists...))

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -63,13 +64,8 @@ func (m *member) reportSettings(why string) {
 }
 
 // reported returns the problems of this node.
-func (m *member) reported() (out []gossip.Reported) {
-	for _, r := range m.node.Records() {
-		if r.Node == m.node.Name() {
-			out = append(out, gossip.ProblemsIn(&r)...)
-		}
-	}
-	return out
+func (m *member) reported() []gossip.Reported {
+	return slices.DeleteFunc(gossip.AllProblems(m.node), func(r gossip.Reported) bool { return r.Node != m.node.Name() })
 }
 
 // faultsInterval is how often an agent reports the faults that it has logged.
@@ -77,11 +73,11 @@ const faultsInterval = 5 * time.Second
 
 // reportFaults reports the lasting faults of this process, until ctx ends.
 func (m *member) reportFaults(ctx context.Context) {
-	for tick := time.Tick(faultsInterval); ; {
+	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick:
+		case <-wakeup.After(faultsInterval):
 			list := problem.Logged(m.log)
 			if n := m.unreported.Load(); n > 0 {
 				list = append(list, problem.DaemonFault.Newf("%d VIPs exceed what an agent can report, so it does not join their pools", n))
@@ -100,7 +96,7 @@ func (m *member) watchMembership(ctx context.Context, record func() gossip.Agent
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-wakeup.After(pause):
 			m.report("membership", membershipProblems(m.node.Name(), record(), m.node)...)
 		}
 	}

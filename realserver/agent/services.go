@@ -23,7 +23,7 @@ const checkInterval = gossip.HeartbeatStep
 // watchServices checks the services of the pool on this host, and reports changes to the directors immediately.
 // In between, it sends heartbeats, which only services with health checks need.
 func (m *member) watchServices(ctx context.Context, cfg func() *agentconf.Config) {
-	ticker := time.NewTicker(checkInterval)
+	ticker := wakeup.NewTicker(checkInterval)
 	ticker.Stop() // until a director announces a service
 	sockets, err := listening.OpenSockets()
 	if err != nil {

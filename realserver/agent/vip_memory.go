@@ -151,7 +151,7 @@ func (v *vipMemory) run(ctx context.Context, cfg func() *agentconf.Config) {
 			case <-ctx.Done():
 				last = true
 			case <-v.changed:
-			case <-time.After(saveInterval):
+			case <-wakeup.After(saveInterval):
 			}
 			err := v.save(cfg())
 			if err != nil && !failing {

@@ -86,6 +86,15 @@ func addressSet(list []netip.Addr) map[netip.Addr]bool {
 type Tracker struct {
 	seen map[Service]bool
 	down map[Service]string
+
+	// The arguments of the last step.
+	services  []Service
+	listeners []Listener
+}
+
+// Unchanged reports whether the last step had the same arguments and found no service down, so that another would have no effect.
+func (t *Tracker) Unchanged(services []Service, listeners []Listener) bool {
+	return len(t.down) == 0 && slices.Equal(services, t.services) && slices.Equal(listeners, t.listeners)
 }
 
 // Step processes the current listeners. It returns the services that have lost their listener, with a message for each, and whether this set
@@ -113,5 +122,6 @@ func (t *Tracker) Step(services []Service, listeners []Listener) (down map[Servi
 		changed = changed || t.down[s] != why
 	}
 	t.seen, t.down = seen, down
+	t.services, t.listeners = append(t.services[:0], services...), append(t.listeners[:0], listeners...)
 	return down, changed
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster/echo"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -31,7 +32,7 @@ func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-wakeup.After(pause):
 		}
 		began := time.Now()
 		var now []doctor.Outage

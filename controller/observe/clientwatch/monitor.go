@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/controller/specfeed"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -132,7 +133,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			m.Watch()
 		case <-next:
 			m.step(ctx)
-			next = time.After(max(handshake.Interval, echo.Interval)) // not a ticker: after a delay, rounds must not follow each other faster
+			next = wakeup.After(max(handshake.Interval, echo.Interval)) // not a ticker, which catches up after a delay
 		}
 	}
 }

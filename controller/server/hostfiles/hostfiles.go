@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // accessRecord has the problems in the files of a director's API.
@@ -92,7 +93,7 @@ func (s *Sharer) Run(ctx context.Context) {
 		failed = err != nil
 		s.differences()
 		select {
-		case <-time.After(access.ReloadInterval):
+		case <-wakeup.After(access.ReloadInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -35,7 +36,7 @@ func (s *Reader) shareProblems(ctx context.Context, log *slog.Logger) {
 		}
 		f, _ := s.director.Specification.InForce()
 		select {
-		case <-time.After(min(problemsInterval+problemsPerService*time.Duration(len(f.Spec.Services)), maxProblemsInterval)):
+		case <-wakeup.After(min(problemsInterval+problemsPerService*time.Duration(len(f.Spec.Services)), maxProblemsInterval)):
 		case <-ctx.Done():
 			return
 		}
@@ -90,9 +91,9 @@ func (s *Reader) hooks() []admin.Hook {
 // reported returns the problems of all live nodes, except for directors that are leaving or belong to another cluster.
 func (s *Reader) reported() (out []gossip.Reported) {
 	excluded := slices.Concat(s.director.Membership.Foreign(), s.director.Membership.Leaving())
-	for _, r := range s.director.Node.Records() {
+	for _, r := range gossip.AllProblems(s.director.Node) {
 		if r.Node == s.director.Settings.Name || !slices.Contains(excluded, r.Node) {
-			out = append(out, gossip.ProblemsIn(&r)...)
+			out = append(out, r)
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/verdict"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -52,7 +53,7 @@ func (w *surveySchedule) await(ctx context.Context, pause time.Duration) (listin
 		}
 	}
 	w.borrowed = false
-	for due := time.After(pause); ; {
+	for due := wakeup.After(pause); ; {
 		select {
 		case <-ctx.Done():
 			return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/problem"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -53,7 +54,7 @@ func New(k Kernel, s Specification, node *cluster.Node, ev *events.Log, log *slo
 
 // Run applies the timeouts of the specification to the kernel until ctx ends. Timeouts that are not specified stay unchanged.
 func (k *Keeper) Run(ctx context.Context) {
-	tick := time.NewTicker(timeoutsInterval)
+	tick := wakeup.NewTicker(timeoutsInterval)
 	defer tick.Stop()
 	failed := ""
 	for {

@@ -12,6 +12,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/drover-lb/drover/internal/textfile"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -66,7 +67,7 @@ func Watch(ctx context.Context, path string, log *slog.Logger, changed func(), s
 	refresh()
 	before := SignatureOf(path)
 
-	poll := time.NewTicker(watchPoll)
+	poll := wakeup.NewTicker(watchPoll)
 	defer poll.Stop()
 	quiet, limit := time.NewTimer(0), time.NewTimer(0)
 	quiet.Stop()
