@@ -182,7 +182,7 @@ func decodeDest(b []byte, f Family) (DestinationEntry, error) {
 	var (
 		e     DestinationEntry
 		addr  attrIter
-		has64 bool
+		stats []byte
 	)
 	it := attrs(b)
 	for it.next() {
@@ -214,14 +214,14 @@ func decodeDest(b []byte, f Family) (DestinationEntry, error) {
 		case dstTunFlags:
 			e.TunnelFlags = TunnelFlags(it.uint16())
 		case dstStats:
-			if !has64 {
-				e.Stats = decodeStats(it.value)
+			if stats == nil {
+				stats = it.value
 			}
 		case dstStats64:
-			has64 = true
-			e.Stats = decodeStats(it.value)
+			stats = it.value
 		}
 	}
+	e.Stats = decodeStats(stats)
 	if e.Addr = addr.addr(f); it.bad || !e.Addr.IsValid() {
 		return DestinationEntry{}, fmt.Errorf("destination: %w", errMalformed)
 	}
