@@ -38,6 +38,8 @@ type sharing struct {
 // run announces the check results of this director while it is active, until ctx ends.
 func (s *sharing) run(ctx context.Context) {
 	var announced uint64
+	var sentSpec *spec.Spec // nil unless the record has sentView
+	var sentView health.View
 	for {
 		select {
 		case <-ctx.Done():
@@ -45,7 +47,7 @@ func (s *sharing) run(ctx context.Context) {
 		case <-s.changed:
 		}
 		if len(s.roles.Active()) == 0 {
-			announced = 0
+			announced, sentSpec, sentView = 0, nil, nil
 			continue
 		}
 		n := s.health.Revision()
@@ -53,7 +55,13 @@ func (s *sharing) run(ctx context.Context) {
 			continue
 		}
 		announced = n
-		if err := healthRecord.Publish(s.node, health.Share(s.spec(), s.health.View(), time.Now())); err != nil {
+		inForce, view := s.spec(), s.health.View()
+		if sentSpec != nil && sentSpec.Equal(inForce) && health.DifferOnlyInOmitted(inForce, sentView, view) {
+			continue
+		}
+		sentSpec, sentView = inForce, view
+		if err := healthRecord.Publish(s.node, health.Share(inForce, view, time.Now())); err != nil {
+			sentSpec = nil
 			s.log.Warn("failed to announce the health of real servers to the other directors", "error", err)
 		}
 		select { // collects further results

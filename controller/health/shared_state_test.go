@@ -128,3 +128,35 @@ func TestSharedStateFitsIntoRecord(t *testing.T) {
 		t.Errorf("%d services in %d bytes, %v", len(shared.Services), len(b), err)
 	}
 }
+
+func TestDifferOnlyInOmitted(t *testing.T) {
+	s := sites(t, 4, 100, "{type: tcp}")
+	view := func(down int, firstReason string) View {
+		v, n := View{}, 0
+		for i := range s.Services {
+			x := &Service{Servers: map[ipvs.DestKey]Verdict{}}
+			for _, r := range s.Services[i].RealServers {
+				x.Servers[r.DestKey] = Verdict{State: Up}
+				if n < down {
+					x.Servers[r.DestKey], firstReason = Verdict{State: Down, Reason: firstReason}, ""
+				}
+				n++
+			}
+			v[s.Services[i].Key] = x
+		}
+		return v
+	}
+	for name, c := range map[string]struct {
+		a, b View
+		want bool
+	}{
+		"a further failure":        {view(maxShared+1, ""), view(maxShared+2, ""), true},
+		"another reason":           {view(maxShared+1, ""), view(maxShared+1, "refused"), false},
+		"the first one is omitted": {view(maxShared, ""), view(maxShared+1, ""), false},
+		"few failures":             {view(1, ""), view(1, ""), false},
+	} {
+		if got := DifferOnlyInOmitted(s, c.a, c.b); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
