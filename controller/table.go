@@ -88,27 +88,29 @@ type table struct {
 	fileWaits chan struct{}
 	relist    *time.Timer
 
-	file     *spec.File
-	want     plan.State
-	cache    desiredCache
-	outdated bool       // the desired state may have changed since the table was listed
-	newFile  bool       // the file has not been applied yet
-	sameSpec bool       // it has the same specification as the one that was applied before
-	have     plan.State // as last seen, without private services
-	read     bool       // have is known
-	private  plan.State // services for health checks, as last seen
-	pending  plan.Plan  // changes yet to be made
-	failing  failures
+	file      *spec.File
+	specified int // number of real servers in file
+	want      plan.State
+	cache     desiredCache
+	outdated  bool       // the desired state may have changed since the table was listed
+	newFile   bool       // the file has not been applied yet
+	sameSpec  bool       // it has the same specification as the one that was applied before
+	have      plan.State // as last seen, without private services
+	read      bool       // have is known
+	private   plan.State // services for health checks, as last seen
+	pending   plan.Plan  // changes yet to be made
+	failing   failures
 
 	unloaded          map[string]bool // the modules that have failed to load, by their names in services
 	schedulersChanged chan struct{}   // capacity 1
 
 	fingerprint uint64
-	verified    bool      // the table with this fingerprint was in the desired state
-	listed      time.Time // when the whole table was last listed
-	compared    time.Time // the same, or when its fingerprint was found unchanged
-	heals       uint64    // passes that reverted changes of other programs
-	err         error     // why the table could not be read or changed
+	verified    bool                   // the table with this fingerprint was in the desired state
+	listed      time.Time              // when the whole table was last listed
+	compared    time.Time              // the same, or when its fingerprint was found unchanged
+	reread      map[ipvs.Key]time.Time // when single services were read since then
+	heals       uint64                 // passes that reverted changes of other programs
+	err         error                  // why the table could not be read or changed
 
 	// published is the state of the table for other goroutines.
 	published atomic.Pointer[publishedTable]
@@ -163,6 +165,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		readings:    make(chan func() bool),
 		relist:      idleTimer(),
 		cache:       make(desiredCache),
+		reread:      make(map[ipvs.Key]time.Time),
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
 		oldPaths:    oldPaths{timer: idleTimer()},
@@ -188,7 +191,7 @@ func (t *table) onSettings(f func(*spec.File)) { t.needSettings = f }
 // setFile makes f the desired state. The next reconciliation retries changes that have failed.
 func (t *table) setFile(f *spec.File) {
 	t.sameSpec = t.file != nil && (t.sameSpec || !t.newFile) && t.file.Spec.Equal(&f.Spec)
-	t.file = f
+	t.file, t.specified = f, 0
 	select {
 	case <-t.fileWaits:
 	default:
@@ -196,7 +199,9 @@ func (t *table) setFile(f *spec.File) {
 	t.addresses = maps.Clone(t.addresses)
 	maps.DeleteFunc(t.addresses, func(k ipvs.Key, _ netip.Addr) bool { return t.have.Find(k) == nil })
 	for i := range f.Spec.Services {
-		if s := &f.Spec.Services[i]; s.MultiPort() {
+		s := &f.Spec.Services[i]
+		t.specified += len(s.RealServers)
+		if s.MultiPort() {
 			t.addresses[s.Key] = s.VIP()
 		}
 	}
@@ -342,6 +347,7 @@ func (t *table) readAndCorrect(ctx context.Context) {
 		return
 	}
 	t.compared = begin
+	clear(t.reread)
 	if unchanged {
 		return
 	}

@@ -18,11 +18,15 @@ const maxPartial = 200
 // maxRelistDelay limits the wait after an interrupted listing, which an operator may have requested.
 const maxRelistDelay = 5 * time.Second
 
+// rereadAfter is the time for which check results change a service without reading it again. In a mass failure, it changes several times
+// per second. If another program has edited it meanwhile, the kernel's error causes a listing.
+const rereadAfter = 2 * time.Second
+
 // mayReadPartially reports whether a change of the desired state can be applied without listing the whole table. Changes of other
 // programs in the remaining services are then found at the next tick, as they would be without that change.
 func (t *table) mayReadPartially() bool {
 	switch {
-	case !t.read || t.err != nil || t.want.Servers() < largeTable:
+	case !t.read || t.err != nil || max(t.want.Servers(), t.specified) < largeTable: // failed servers are not in want
 		return false
 	case t.newFile && t.sameSpec && t.verified: // operators reload an unchanged file to have the table corrected
 		return false
@@ -80,12 +84,13 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	if t.outdated {
 		want = t.desiredFor(t.have)
 	}
-	keys := make(map[ipvs.Key]bool)
+	keys, now := make(map[ipvs.Key]bool), time.Now()
 	ops := plan.Diff(want, t.have, t.ownership()).Ops
 	for i := range ops {
 		// A server that joins many services is added without reading them. If it is there already, the kernel's error causes a listing.
-		if ops[i].Kind != plan.AddServer || len(ops) <= maxPartial {
-			keys[ops[i].Service.Key] = true
+		joins := ops[i].Kind == plan.AddServer && len(ops) > maxPartial
+		if k := ops[i].Service.Key; !joins && (t.newFile || now.Sub(t.reread[k]) >= rereadAfter) {
+			keys[k] = true
 		}
 	}
 	for k := range t.drains.requested {
@@ -100,6 +105,9 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	entries, err := t.opts.Kernel.ServicesByKey(ctx, slices.Collect(maps.Keys(keys)))
 	if err != nil {
 		return st, false // the listing reports the error
+	}
+	for k := range keys {
+		t.reread[k] = now
 	}
 	t.drains.observe(t.paths.withOldPorts(entries))
 	return withServices(t.have, keys, plan.StateOf(entries)), true

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -174,5 +176,64 @@ func TestManualEditIsCorrectedDespitePartialReads(t *testing.T) {
 			w.reload(text)
 			w.wantTable(text)
 		})
+	})
+}
+
+// countedReads is a kernel that counts the services that are read one by one.
+type countedReads struct {
+	*kerneltest.Kernel
+	reads *atomic.Int32
+}
+
+func (k countedReads) ServicesByKey(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error) {
+	k.reads.Add(int32(len(keys)))
+	return k.Kernel.ServicesByKey(ctx, keys)
+}
+
+// failingServers reports that the first real servers of one service are down.
+type failingServers struct {
+	changingHealth
+	view *atomic.Pointer[health.View]
+}
+
+func (h failingServers) View() health.View { return *h.view.Load() }
+
+func (h failingServers) set(servers []netip.Addr, down int) {
+	verdicts := make(map[ipvs.DestKey]health.Verdict)
+	for i, addr := range servers {
+		v := health.Verdict{State: health.Up, Weight: 1}
+		if i < down {
+			v.State = health.Down
+		}
+		verdicts[ipvs.DestKey{Addr: addr, Port: 80}] = v
+	}
+	h.view.Store(&health.View{webKey: {Servers: verdicts}})
+}
+
+func TestMassFailureReadsItsServiceRarely(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		servers := []netip.Addr{netip.MustParseAddr("10.0.0.1")}
+		for len(servers) < largeTable {
+			servers = append(servers, servers[len(servers)-1].Next())
+		}
+		file := func(list []netip.Addr) string {
+			return "director: {interface: eth0}\nvips: [192.0.2.10]\nservices:\n- {address: 192.0.2.10, port: 80, checks: {type: tcp}, " +
+				"real_servers: " + strings.ReplaceAll(fmt.Sprint(list), " ", ", ") + "}\n"
+		}
+		counted := countedReads{k, new(atomic.Int32)}
+		h := failingServers{changingHealth{changed: make(chan struct{})}, new(atomic.Pointer[health.View])}
+		h.set(servers, 0)
+		w.more = append(w.more, func(o *Options) { o.Kernel, o.Health = counted, h })
+		startPartial(w, file(servers))
+		lists, reads := k.Lists(), counted.reads.Load()
+		for down := 1; down <= 10; down++ {
+			h.set(servers, down)
+			h.changed <- struct{}{}
+			time.Sleep(rereadAfter / 5)
+		}
+		if lists, reads = k.Lists()-lists, counted.reads.Load()-reads; lists != 0 || reads != 2 {
+			t.Errorf("%d listings, and %d reads of the service; want 0 and 2", lists, reads)
+		}
+		w.wantTable(file(servers[10:]))
 	})
 }
