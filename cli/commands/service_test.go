@@ -64,6 +64,8 @@ func (g *registry) drain(ctx context.Context, q *admin.Drain) error {
 
 func (g *registry) Services(context.Context) (*api.Services, error) { return &g.services, nil }
 
+func (g *registry) Parse(text []byte) (*spec.File, error) { return spec.ParseSpec("", text) }
+
 func (g *registry) History(context.Context) ([]api.Entry, error) { return g.versions, nil }
 
 func (g *registry) Version(_ context.Context, version string) (*api.Entry, error) {

@@ -87,3 +87,6 @@ func (e drainEditor) Services(ctx context.Context) (*api.Services, error) {
 	}
 	return e.view.ServicesWithoutPools(ctx, siteview.NoPeers)
 }
+
+// Parse implements [drains.Director].
+func (e drainEditor) Parse(text []byte) (*spec.File, error) { return e.spec.Parse(text) }
