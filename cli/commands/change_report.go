@@ -52,5 +52,5 @@ func clusterBefore(ctx context.Context, c *cli.Context, d *api.Client) (*api.Clu
 	if c.String("output") == "text" {
 		return new(api.Cluster), nil
 	}
-	return api.GetCluster.Call(ctx, d)
+	return api.GetCluster.Call(ctx, d, api.WithoutTables)
 }

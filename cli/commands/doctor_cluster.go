@@ -47,7 +47,7 @@ func examineCluster(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if !about.Supports(doctor.ExamineHost.ID) {
 		return errors.New("doctor: --cluster needs a director: connect to one with --director, or run drover doctor on each host")
 	}
-	cluster, err := api.GetCluster.Call(ctx, d)
+	cluster, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 func TestDoctorExaminesEachHostOnce(t *testing.T) {
 	responses := map[string]string{
 		"/v1/daemon": `{"kind": "director", "operations": ["examineHost"]}`,
-		"/v1/cluster": `{"members": [
+		"/v1/cluster?tables=false": `{"members": [
 			{"name": "proxy1", "address": "10.0.0.1:7948", "state": "alive", "distributor": {}},
 			{"name": "d1", "address": "10.0.0.1:7946", "state": "alive"},
 			{"name": "agent1", "address": "10.0.0.1:7947", "state": "alive"},

@@ -48,7 +48,7 @@ func explainAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 
 // explainVIP explains a VIP without a service. It returns notFound if text is no VIP, or if the VIP has services on other ports.
 func explainVIP(ctx context.Context, c *cli.Context, d *api.Client, list *api.Services, text string, notFound error) error {
-	cluster, err := api.GetCluster.Call(ctx, d)
+	cluster, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	if err != nil {
 		return notFound
 	}

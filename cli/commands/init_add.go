@@ -116,7 +116,7 @@ func runningKey(c *cli.Context, set *initfiles.Set) string {
 	if err != nil {
 		return ""
 	}
-	cluster, err := api.GetCluster.Call(ctx, d)
+	cluster, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	inSet := slices.ContainsFunc(cluster.Members, func(m api.Member) bool { return set.HasNode(cluster.Label, m.Name, m.Address) })
 	if err != nil || !inSet {
 		return ""

@@ -267,7 +267,7 @@ func confirmNodes(ctx context.Context, c *cli.Context, d *api.Client, typed bool
 		fmt.Fprintln(c.App.ErrWriter, "warning: every live member gets the key, even an unknown one: --nodes d1,d2,web1 limits it to the nodes that you know")
 		return nil, nil
 	}
-	cluster, err := api.GetCluster.Call(ctx, d)
+	cluster, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	if err != nil {
 		return nil, err
 	}

@@ -36,16 +36,16 @@ func TestNewKeyGoesToConfirmedNodes(t *testing.T) {
 		Names    []string
 		errs     []string
 	}{
-		{"add FILE", "y\n", true, []string{members, changed}, 0, []string{"GET /v1/cluster", add(`,"nodes":["d1","x"]`)}, nil},
-		{"add FILE", "\n", true, []string{members}, 1, []string{"GET /v1/cluster"}, []string{"the key was not sent"}},
-		{"add FILE", "", true, []string{members}, 1, []string{"GET /v1/cluster"}, []string{"the key was not sent"}},
+		{"add FILE", "y\n", true, []string{members, changed}, 0, []string{"GET /v1/cluster?tables=false", add(`,"nodes":["d1","x"]`)}, nil},
+		{"add FILE", "\n", true, []string{members}, 1, []string{"GET /v1/cluster?tables=false"}, []string{"the key was not sent"}},
+		{"add FILE", "", true, []string{members}, 1, []string{"GET /v1/cluster?tables=false"}, []string{"the key was not sent"}},
 		{"add FILE", "", false, nil, 2, nil, []string{"name the nodes that may have the key"}},
 		{"add /none/new.key", "", false, nil, 2, nil, []string{"no such file: /none/new.key"}},
 		{"add FILE --nodes d1,d2", "", false, []string{changed}, 0, []string{add(`,"nodes":["d1","d2"]`)}, nil},
 		{"add - --nodes d1", key, false, []string{changed}, 0, []string{add(`,"nodes":["d1"]`)}, nil},
 		{"add -", key, true, nil, 2, nil, []string{"name the nodes that may have the key"}},
 		{"add KEY", "", false, []string{changed}, 0, []string{add("")}, []string{visible, all}}, // as in scripts for 0.2
-		{"add KEY", "y\n", true, []string{members, changed}, 0, []string{"GET /v1/cluster", add(`,"nodes":["d1","x"]`)}, []string{visible}},
+		{"add KEY", "y\n", true, []string{members, changed}, 0, []string{"GET /v1/cluster?tables=false", add(`,"nodes":["d1","x"]`)}, []string{visible}},
 		{"use FILE", "", false, []string{changed}, 0, []string{`POST /v1/keys {"op":"use","key":"` + fp + `"}`}, nil},
 		{"use KEY", "", false, []string{changed}, 0, []string{`POST /v1/keys {"op":"use","key":"` + fp + `"}`}, []string{visible}},
 		{"remove 0123456789abcdef --nodes d1", "", false, []string{changed}, 0, []string{`POST /v1/keys {"op":"remove","key":"0123456789abcdef","nodes":["d1"]}`}, nil},
@@ -63,7 +63,7 @@ func TestNewKeyGoesToConfirmedNodes(t *testing.T) {
 				t.Errorf("%s: errors %q, want %q", tc.args, errs, want)
 			}
 		}
-		if len(tc.Names) > 0 && tc.Names[0] == "GET /v1/cluster" && !strings.Contains(out, "x     10.0.0.9:7946  witness") {
+		if len(tc.Names) > 0 && tc.Names[0] == "GET /v1/cluster?tables=false" && !strings.Contains(out, "x     10.0.0.9:7946  witness") {
 			t.Errorf("%s: the nodes are not listed: %q", tc.args, out)
 		}
 	}

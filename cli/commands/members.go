@@ -25,7 +25,7 @@ func membersCommand() *cli.Command {
 }
 
 func membersAction(ctx context.Context, c *cli.Context, d *api.Client) error {
-	st, err := api.GetCluster.Call(ctx, d)
+	st, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func (v *invocation) check(ctx context.Context) error {
 func (v *invocation) checkCluster(c *cli.Context) error {
 	var st *api.Cluster
 	ask := func(ctx context.Context, _ *cli.Context, d *api.Client) (err error) {
-		st, err = api.GetCluster.Call(ctx, d)
+		st, err = api.GetCluster.Call(ctx, d, api.WithoutTables)
 		return err
 	}
 	if connect.WithDirector(c, ask) != nil {

@@ -103,7 +103,7 @@ func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string,
 		time.AfterFunc(eligibilityWait, cancel)
 	}()
 	for wakeup.Sleep(polling, reclaimPoll) {
-		st, err := api.GetCluster.Call(polling, d)
+		st, err := api.GetCluster.Call(polling, d, api.WithoutTables)
 		if err != nil || st.Started.Equal(old.Started) {
 			continue
 		}
@@ -129,7 +129,7 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 		expired := time.After(successorWait)
 		refused := make(map[string]map[string]error) // by group and director, such as one in maintenance
 		for {
-			st, err := api.GetCluster.Call(ctx, d)
+			st, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 			if st.Mode == api.Standalone {
 				return nil
 			}

@@ -298,10 +298,10 @@ type directorNames struct {
 }
 
 // fetch returns the response of a route; ok is false after an error, which completion cannot show.
-func fetch[Out any](a *directorNames, route api.Route[Out]) (out Out, ok bool) {
+func fetch[Out any](a *directorNames, route api.Route[Out], parameters ...api.Parameter) (out Out, ok bool) {
 	d, err := api.NewClient(a.address)
 	if err == nil {
-		out, err = route.Call(a.ctx, d)
+		out, err = route.Call(a.ctx, d, parameters...)
 	}
 	return out, err == nil
 }
@@ -314,7 +314,7 @@ func (a *directorNames) Services() []api.Service {
 }
 
 func (a *directorNames) Members() []api.Member {
-	if cluster, ok := fetch(a, api.GetCluster); ok {
+	if cluster, ok := fetch(a, api.GetCluster, api.WithoutTables); ok {
 		return cluster.Members
 	}
 	return nil

@@ -21,7 +21,7 @@ func FetchDistributed(ctx context.Context, d *api.Client) (*distconf.File, []api
 	if err != nil || len(f.Pools) == 0 {
 		return nil, nil
 	}
-	c, err := api.GetCluster.Call(ctx, d)
+	c, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	if err != nil {
 		return nil, nil
 	}

@@ -26,7 +26,7 @@ import (
 func look(ctx context.Context, d *api.Client) (*sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
-	cluster, err := api.GetCluster.Call(ctx, d)
+	cluster, err := api.GetCluster.Call(ctx, d, api.WithoutTables)
 	s := &sample{cluster: cluster}
 	if _, refused := errors.AsType[*admin.Error](err); refused {
 		if x, err := lookDistributor(ctx, d); err == nil && x.distributor.Engine != "" {
