@@ -9,6 +9,8 @@ import (
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/siteview"
 	"github.com/drover-lb/drover/internal/admin"
@@ -26,7 +28,7 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 		Change: changes.change, API: d.UserHandler(), Monitor: d.Files.Monitor,
 		Kind: "director", Version: process.Version(), Default: httpconf.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
-			part("status", d.View.StatusWithoutTables),
+			part("status", func(ctx context.Context) (*controller.Status, error) { return shownStatus(ctx, d.View) }),
 			// Without the drains of all directors: collecting them takes seconds while a director fails.
 			part("cluster", d.View.ClusterWithoutChecks),
 			part("services", func(ctx context.Context) (*serviceList, error) { return listOf(poller.Services(ctx)) }),
@@ -40,6 +42,15 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 		},
 		Charts: charts(d),
 	})
+}
+
+// shownStatus returns the state of a director without the lists that the page does not show.
+func shownStatus(ctx context.Context, view *siteview.Reader) (*controller.Status, error) {
+	st, err := view.StatusWithoutTables(ctx)
+	if err == nil {
+		st.Pending, st.Drains, st.Sysctls, st.Writes.Changes = plan.Plan{}, nil, nil, nil
+	}
+	return st, err
 }
 
 // ChartObserver returns an observer that records the values of one survey in the charts of a page.
