@@ -303,6 +303,13 @@ func TestFaults(t *testing.T) {
 			f.Firewall = parseIPTables("*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -m conntrack --ctstate INVALID -j DROP\n", false)
 		},
 			"firewall-invalid: the firewall drops packets to 10.0.0.100 as INVALID, among them the end of each connection: real servers keep connections that clients have closed until they time out. Fix: iptables -t raw -I PREROUTING -d 10.0.0.100 -j CT --notrack"},
+		{func() *Facts {
+			return withService("{name: web, address: 10.0.0.100, port: 80, real_servers: [10.0.0.11]}")
+		},
+			rules("*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -m state --state NEW -m recent --set\n"),
+			"firewall-limit: a limit on new connections counts every packet to 10.0.0.100 (chain INPUT of table filter: " +
+				"-A INPUT -m state --state NEW -m recent --set): connections to service \"web\" stall or break after a few packets. " +
+				"Fix: iptables -t filter -I INPUT 1 -d 10.0.0.100 -p tcp --dport 80 ! --syn -j ACCEPT"},
 		{goodDirector, func(f *Facts) { f.Director.Director.Scripts = true },
 			"script-users: /etc/drover/director.yaml has scripts: true without script_commands: anyone with the cluster key or permission to " +
 				"change the specification can run any program as root on this director. Fix: ${EDITOR:-vi} /etc/drover/director.yaml  " +

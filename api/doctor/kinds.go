@@ -65,6 +65,8 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 			false, droppedConnections, traced},
 		{"firewall-invalid", directors, "the firewall drops packets to a virtual IP that connection tracking considers INVALID",
 			false, droppedInvalid, traced},
+		{"firewall-limit", directors, "a firewall rule that limits new connections counts every packet to a virtual IP",
+			false, limitedPackets, hurts},
 		{"firewall-icmp", directors, "the firewall drops the ICMP errors that path MTU discovery needs for a virtual IP",
 			false, droppedICMP, hurts},
 		{"firewall-divert", directors, "a rule takes the packets of a service before IPVS sees them, or changes the mark of several ports",

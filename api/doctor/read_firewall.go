@@ -12,6 +12,9 @@ func readFirewall(traced []netip.Addr) func(context.Context) (func(*Facts), erro
 	return func(ctx context.Context) (func(*Facts), error) {
 		s := firewall.Ruleset{Traced: traced}
 		err := s.List(ctx)
+		if traced == nil {
+			s.QuoteMeters(ctx)
+		}
 		return func(f *Facts) { f.Firewall, f.FirewallUnknown, f.firewallSize = s.Chains, err != nil, s.Size }, err
 	}
 }

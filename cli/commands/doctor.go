@@ -95,6 +95,9 @@ func doctorAction(c *cli.Context) error {
 		return cli.Exit(err, 2)
 	}
 	out := examined{changeReport: newChangeReport(""), Findings: doctor.Examine(f), Missed: f.Missed, advice: doctor.Advice(f)}
+	if !c.Bool("json") && !wantsJSON(c) && f.SuggestsShortcut() {
+		defer fmt.Fprintln(c.App.ErrWriter, "hint: "+doctor.ShortcutHint+"; shortcut: false ends this hint")
+	}
 	return out.repairAndPrint(ctx, c)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/api/doctor"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/cli/importer/ipvsadm"
@@ -186,6 +187,9 @@ func writeImport(c *cli.Context, r *importer.Result, source string) error {
 		phrase.Plural(len(made.Spec.VIPs), "virtual IP"), phrase.Plural(len(made.Spec.Services), "service"), countOutcomes(report))
 	if len(made.Spec.VIPs)+len(made.Spec.Services) == 0 {
 		return cli.Exit(fmt.Errorf("nothing of %s could be translated: see above", source), 2)
+	}
+	if doctor.SuitsShortcut(&made.Spec) {
+		fmt.Fprintln(c.App.ErrWriter, "hint: "+doctor.ShortcutHint)
 	}
 	if err := writeImported(c, text, strings.Join(r.Director, "\n")); err != nil {
 		return err

@@ -246,8 +246,8 @@ func (c *Cluster) Hosts(key string) []Host {
 	return out
 }
 
-// usesShortcut reports whether the directors get director.shortcut, which only helps TCP services. Imported sites keep their firewall's
-// view of each packet.
+// usesShortcut reports whether the directors get director.shortcut, which only helps TCP services. Imported sites keep the kernel's
+// counters, which other tools may read.
 func (c *Cluster) usesShortcut() bool {
 	if c.Floating || c.Import != nil {
 		return false
@@ -260,8 +260,8 @@ func (c *Cluster) usesShortcut() bool {
 func (c *Cluster) directorText(i int) string {
 	director, election := fmt.Sprintf("director: {interface: %s}\n", quoting.YAML(c.Interface)), c.trackers()
 	if c.usesShortcut() {
-		director = "# The shortcut forwards busy connections with 18 to 58 % fewer instructions than keepalived. Rate limits, other BPF\n" +
-			"# programs and the kernel's IPVS counters, which ipvsadm and node_exporter read, then miss most of their packets.\n" +
+		director = "# The shortcut forwards busy connections with 18 to 58 % fewer instructions than keepalived. The kernel's IPVS counters,\n" +
+			"# which ipvsadm and node_exporter read, then miss most packets. It steps aside for a firewall's limits and quotas.\n" +
 			fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quoting.YAML(c.Interface))
 	}
 	if c.Import != nil {

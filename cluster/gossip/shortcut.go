@@ -9,4 +9,6 @@ type Shortcut struct {
 	Percent *int `json:"percent,omitempty"`
 	// Obstacles are the reasons why some or all packets take the usual path.
 	Obstacles []string `json:"obstacles,omitempty"`
+	// RespectsFirewall is set if services take the usual path while a rule must see each of their packets. Releases before 0.11 omit it.
+	RespectsFirewall bool `json:"respects_firewall,omitempty"`
 }

@@ -41,7 +41,7 @@ func (d *wiring) runShortcut(ctx context.Context) {
 }
 
 func shortcutRecord(st *shortcut.Status) *gossip.Shortcut {
-	record := &gossip.Shortcut{Obstacles: st.Obstacles}
+	record := &gossip.Shortcut{Obstacles: st.Obstacles, RespectsFirewall: st.RespectsFirewall}
 	if st.Packets > 0 {
 		record.Percent = new(int(math.Floor(100 * float64(st.Taken) / float64(st.Packets))))
 	}
@@ -51,7 +51,7 @@ func shortcutRecord(st *shortcut.Status) *gossip.Shortcut {
 // isNews reports whether a record should replace one of some age. Each is sent to all nodes.
 func isNews(last, next *gossip.Shortcut, age time.Duration) bool {
 	switch {
-	case !slices.Equal(last.Obstacles, next.Obstacles):
+	case !slices.Equal(last.Obstacles, next.Obstacles), last.RespectsFirewall != next.RespectsFirewall:
 		return true
 	case last.Percent == nil || next.Percent == nil:
 		return last.Percent != next.Percent

@@ -26,6 +26,8 @@ type Checked struct {
 	Obstacles func(strict bool) []string
 	// Stored returns the unenforceable restrictions of the stored specification with which the daemon would start. It may be nil.
 	Stored func() error
+	// Harm returns how a restart with it would hurt clients, with the fix. It may be nil.
+	Harm func() error
 	// Unsupported describes its features that the kernel lacks, although the daemon starts.
 	Unsupported func() []string
 }
@@ -42,6 +44,12 @@ func (d *Command) check(path string, strict bool, stdout, stderr io.Writer) erro
 	if strict && file.Stored != nil {
 		if err := file.Stored(); err != nil {
 			_, _ = fmt.Fprintf(stderr, "%v\n%s\n", err, storedFix)
+			return cli.Exit("", ExitUsage)
+		}
+	}
+	if strict && file.Harm != nil {
+		if err := file.Harm(); err != nil {
+			_, _ = fmt.Fprintln(stderr, err)
 			return cli.Exit("", ExitUsage)
 		}
 	}

@@ -12,6 +12,7 @@ func (c *Checker) checked(f *spec.File) *daemon.Checked {
 	return &daemon.Checked{
 		Obstacles:   func(bool) []string { return daemon.ClusterObstacles(f.Cluster) },
 		Stored:      func() error { return c.checkStored(f) },
+		Harm:        func() error { return c.checkRevivedLimits(f) },
 		Unsupported: func() []string { return unsupported(f) },
 	}
 }

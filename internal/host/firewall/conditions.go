@@ -91,6 +91,25 @@ func ofReversePath(negated bool) match {
 	}
 }
 
+// tcpFlags has the flags of TCP by their names in lower case.
+var tcpFlags = map[string]uint8{"fin": 1, "syn": 2, "rst": 4, "psh": 8, "ack": ACK, "urg": 32, "ecn": 64, "cwr": 128, "all": 63, "none": 0}
+
+// ACK is the flag of TCP.
+const ACK = 16
+
+// ofFlags matches TCP packets whose flags within a mask are one of the values.
+func ofFlags(negated bool, mask uint8, values ...uint8) match {
+	return func(p *Packet) answer {
+		switch {
+		case p.Protocol != "tcp":
+			return no
+		case p.Flags == 0:
+			return maybe
+		}
+		return is(slices.Contains(values, p.Flags&mask)).not(negated)
+	}
+}
+
 // ofOutput matches the outgoing interface.
 func ofOutput(negated bool, names []string) match {
 	link := ofLink(negated, names)

@@ -14,7 +14,7 @@ var priorities = map[string]int{"raw": -300, "mangle": -150, "nat": -100, "filte
 
 // ReadIPTables parses the output of iptables-save or ip6tables-save. tool is the program that changes these rules.
 func (s *Ruleset) ReadIPTables(r io.Reader, tool, family string) error {
-	table, lines := "", bufio.NewScanner(r)
+	table, lines, counts := "", bufio.NewScanner(r), make(map[chainName]int)
 	for lines.Scan() {
 		line := strings.TrimSpace(lines.Text())
 		s.foreign = s.foreign || strings.Contains(line, "use 'nft' tool")
@@ -29,7 +29,13 @@ func (s *Ruleset) ReadIPTables(r io.Reader, tool, family string) error {
 			}
 			s.addChain(c)
 		case len(words) > 2 && words[0] == "-A":
-			s.addRules(chainName{family, table, words[1]}, parseIPTablesRule(words[2:]))
+			name, rule := chainName{family, table, words[1]}, parseIPTablesRule(words[2:])
+			counts[name]++
+			rule.Number = counts[name]
+			if rule.meter != noMeter {
+				rule.Text = line
+			}
+			s.addRules(name, rule)
 		}
 	}
 	return lines.Err()
@@ -59,6 +65,9 @@ func parseIPTablesRule(words []string) (r Rule) {
 			continue
 		case "-m": // the conditions of the module follow
 			add(ofModule(value, words))
+			i += r.readClientModule(value, words[min(i+1, len(words)):])
+		case "--tcp-flags":
+			add(ofFlags(not, iptablesFlags(value), iptablesFlags(words[min(i+2, len(words)-1)])))
 		case "--comment":
 			i++
 		case "--invert", "--validmark": // of rpfilter
@@ -71,8 +80,7 @@ func parseIPTablesRule(words []string) (r Rule) {
 		case "-i":
 			add(ofLink(not, []string{value}))
 		case "-s", "-d":
-			r.requireNetworks(not, value)
-			add(ofAddr(words[i] == "-d", not, prefixes(value)))
+			add(r.readAddress(words[i] == "-d", not, value))
 		case "--ctstate", "--state":
 			add(ofState(not, strings.Split(strings.ToLower(value), ",")))
 		case "--dport", "--dports":
@@ -92,6 +100,49 @@ func parseIPTablesRule(words []string) (r Rule) {
 		not = false
 	}
 	return r
+}
+
+// readAddress returns the condition on the destination or the source address.
+func (r *Rule) readAddress(to, not bool, list string) match {
+	r.requireNetworks(not, list)
+	if !to {
+		r.clientMatches++
+	}
+	return ofAddr(to, not, prefixes(list))
+}
+
+func iptablesFlags(list string) (flags uint8) {
+	for name := range strings.SplitSeq(strings.ToLower(list), ",") {
+		flags |= tcpFlags[name]
+	}
+	return flags
+}
+
+// readClientModule reads the options of a meter or an ipset from the words after the module's name, and returns their number.
+func (r *Rule) readClientModule(name string, words []string) int {
+	end := slices.IndexFunc(words, func(w string) bool { return w == "-m" || w == "-j" || w == "-g" })
+	if end < 0 {
+		end = len(words)
+	}
+	has := func(option string) bool { return slices.Contains(words[:end], option) }
+	switch name {
+	case "limit":
+		r.meter = matchesBelow
+	case "hashlimit":
+		r.meter = map[bool]meter{false: matchesBelow, true: matchesAbove}[has("--hashlimit-above")]
+	case "recent": // other uses keep a list of blocked clients
+		if has("--hitcount") || (has("--set") && end == len(words)) {
+			r.meter = matchesAbove
+		}
+	case "set":
+		if !has("src") {
+			return end
+		}
+	default:
+		return 0
+	}
+	r.clientMatches++
+	return end
 }
 
 // readOtherCondition reads a word of a rule with the following one, which it does not consume.
@@ -128,6 +179,7 @@ func ofModule(name string, words []string) match {
 // readIPTablesTarget reads the target after the flag -j or -g.
 func (r *Rule) readIPTablesTarget(flag, name string, options []string) {
 	r.readIPTablesEffect(name, options)
+	r.logs = name == "LOG" || name == "NFLOG"
 	known, ok := targets[name]
 	switch {
 	case ok:

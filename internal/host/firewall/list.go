@@ -106,15 +106,14 @@ func (s *Ruleset) runFirst(ctx context.Context, parse func(io.Reader) error, com
 
 // askNFTables sends a request to nftables. There is no reply if the kernel has not loaded it.
 func askNFTables(command, flags int) ([][]byte, error) {
-	_, err := os.Stat("/proc/modules")
-	modular, present := err == nil, kmod.Present("nf_tables")
-	if modular && !present { // the query would load the module
+	if kmod.Unloaded("nf_tables") { // the query would load the module
 		return nil, nil
 	}
 	r := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|command, flags)
 	r.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
 	list, err := r.Execute(unix.NETLINK_NETFILTER, 0)
-	if !present && (errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT)) { // built without nftables, or without nfnetlink
+	unsupported := errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT) // built without nftables, or without nfnetlink
+	if unsupported && !kmod.Present("nf_tables") {
 		return nil, nil
 	}
 	return list, err

@@ -28,6 +28,13 @@ type Rule struct {
 	translates bool           // it rewrites the source address
 	ForIPVS    bool           // a condition refers to IPVS, or to the original destination
 	networks   []netip.Prefix // one of them must contain an address of the packet; nil if there is no such condition
+
+	Number int    // its position in a chain of iptables, from 1; its handle in nftables
+	Text   string // of a rule with a meter, as its tool prints it; see [Ruleset.QuoteMeters]
+	meter  meter
+	logs   bool
+	// clientMatches counts the conditions that some clients meet and others do not: those on the source address, and meters.
+	clientMatches int
 }
 
 type action uint8
@@ -75,6 +82,7 @@ type Packet struct {
 	From, To netip.Addr
 	Port     uint16 // destination port
 	State    string // of connection tracking, in lower case
+	Flags    uint8  // of TCP
 	rules    int    // number of rules evaluated
 
 	Hooks      []string // in order; default: prerouting and input
@@ -115,6 +123,19 @@ func DroppingChain(chains []Chain, p Packet) *Chain { return Trace(chains, &p) }
 
 // Trace is like DroppingChain, and records the effects of other rules in p.
 func Trace(chains []Chain, p *Packet) *Chain {
+	base := baseChains(chains, p)
+	for i := range base {
+		c := &base[i]
+		verdict := evaluate(chains, c, p, 0)
+		if verdict == drop || (verdict == undecided && c.Drop) {
+			return c
+		}
+	}
+	return nil
+}
+
+// baseChains returns the chains on the hooks that a packet passes, in their order.
+func baseChains(chains []Chain, p *Packet) []Chain {
 	hooks := p.Hooks
 	if hooks == nil {
 		hooks = []string{"prerouting", "input"}
@@ -128,14 +149,7 @@ func Trace(chains []Chain, p *Packet) *Chain {
 	slices.SortStableFunc(base, func(a, b Chain) int {
 		return cmp.Or(slices.Index(hooks, a.Hook)-slices.Index(hooks, b.Hook), cmp.Compare(a.Priority, b.Priority))
 	})
-	for i := range base {
-		c := &base[i]
-		verdict := evaluate(chains, c, p, 0)
-		if verdict == drop || (verdict == undecided && c.Drop) {
-			return c
-		}
-	}
-	return nil
+	return base
 }
 
 // evaluate returns accept, drop, or undecided if no rule decides.
@@ -182,10 +196,7 @@ func evaluate(chains []Chain, c *Chain, p *Packet, depth int) action {
 
 // follow evaluates the target of a jump from chain c. final is false if the packet continues in c.
 func follow(chains []Chain, c *Chain, r *Rule, p *Packet, fits answer, depth int) (verdict action, final bool) {
-	i := slices.IndexFunc(chains, func(x Chain) bool {
-		sameTable := x.Table == c.Table && x.Family == c.Family && x.Tool == c.Tool
-		return sameTable && x.Name == r.target
-	})
+	i := targetOf(chains, c, r)
 	if i < 0 || depth == maxJumps {
 		return undecided, false
 	}
@@ -198,4 +209,12 @@ func follow(chains []Chain, c *Chain, r *Rule, p *Packet, fits answer, depth int
 		return verdict, true
 	}
 	return undecided, r.action == move && fits == yes
+}
+
+// targetOf returns the index of the chain to which a rule of chain c jumps; -1 if there is none.
+func targetOf(chains []Chain, c *Chain, r *Rule) int {
+	return slices.IndexFunc(chains, func(x Chain) bool {
+		sameTable := x.Table == c.Table && x.Family == c.Family && x.Tool == c.Tool
+		return sameTable && x.Name == r.target
+	})
 }

@@ -20,3 +20,9 @@ func Present(name string) bool {
 	builtin, err := os.ReadFile("/lib/modules/" + unix.ByteSliceToString(system.Release[:]) + "/modules.builtin")
 	return err == nil && strings.Contains(string(builtin), "/"+name+".ko")
 }
+
+// Unloaded reports whether the kernel has modules, and one is not [Present]. A request for its feature would load it.
+func Unloaded(name string) bool {
+	_, err := os.Stat("/proc/modules")
+	return err == nil && !Present(name)
+}

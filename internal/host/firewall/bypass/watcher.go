@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/kmod"
 )
 
 const (
@@ -141,6 +143,17 @@ func (w *Watcher) examine(f Flow) string {
 	}
 	w.results[f] = result
 	return result
+}
+
+// Possible reports whether the packets of all flows may bypass the firewall now. It loads no module.
+func Possible(flows []Flow) bool {
+	var w Watcher
+	defer w.Close()
+	if kmod.Unloaded("nf_tables") {
+		w.rules, w.results = new(ruleset), make(map[Flow]string)
+	}
+	w.Update()
+	return !slices.ContainsFunc(flows, func(f Flow) bool { return w.Obstacle(f) != "" })
 }
 
 // Close ends the subscription. The Watcher is then like a new one.
