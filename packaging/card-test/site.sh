@@ -23,6 +23,7 @@ write_site() {
   local page="checks: {type: http, uri: /health, body: 'end of page', $times}" port="checks: {type: tcp, $times}"
   mkdir -p site/bin
   cp "$B"/drover{,-director,-realserver,-distributor} site/bin/
+  cp "$IMAGE"/firewalls/* site/
   head -c $SIZE /dev/urandom >site/file
   printf '%60000s\n' 'end of page' >site/health # many segments, which cards merge
   (umask 077 && head -c 32 /dev/urandom | base64 >site/cluster.key)
