@@ -68,9 +68,12 @@ func (s *search) find(c *chain, afterReturn bool) string {
 			return at.rule.name(c) + " has " + at.obstacle
 		}
 		for _, v := range at.verdicts {
+			if v.code != unix.NFT_JUMP && v.code != unix.NFT_GOTO {
+				continue
+			}
 			to := c.table.chains[v.chain]
 			if to == nil {
-				continue
+				return at.rule.name(c) + " has a jump to an unknown chain"
 			}
 			passes := afterReturn
 			if v.code == unix.NFT_JUMP {

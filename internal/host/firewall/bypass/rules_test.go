@@ -182,6 +182,8 @@ func TestPaths(t *testing.T) {
 
 		{input("", limited), web, ""},
 		{input("jump l", limited), web, "chain l"},
+		{input("jump {" + limit + "; }"), web, "a limit"},
+		{input("jump { accept; }\n" + limit), web, ""},
 		{input("tcp dport 22 jump l", limited), web, ""},
 		{input("jump a\n"+limit, "chain a { accept; }"), web, ""},
 		{input("jump a\n"+limit, "chain a { tcp dport 80 return; accept; }"), web, "chain c"},
