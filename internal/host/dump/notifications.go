@@ -14,7 +14,7 @@ type Notifications struct{ fd int }
 
 // Subscribe returns the notifications of multicast groups below 33, such as RTNLGRP_LINK, in the network namespace of the caller.
 func Subscribe(protocol int, groups ...int) (*Notifications, error) {
-	const queueBytes = 1 << 20 // the kernel limits it to net.core.rmem_max, and only allocates what is queued
+	const queueBytes = 1 << 20 // the kernel only allocates what is queued
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
@@ -23,7 +23,9 @@ func Subscribe(protocol int, groups ...int) (*Notifications, error) {
 	for _, group := range groups {
 		address.Groups |= 1 << (group - 1)
 	}
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, queueBytes)
+	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, queueBytes) != nil {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, queueBytes) // up to net.core.rmem_max
+	}
 	if err := unix.Bind(fd, &address); err != nil {
 		_ = unix.Close(fd)
 		return nil, os.NewSyscallError("bind", err)
