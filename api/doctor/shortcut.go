@@ -46,5 +46,6 @@ func shortcutFlows(s *spec.Spec) (flows []bypass.Flow) {
 // canTakeShortcut reports whether a service has flows with direct routing.
 func canTakeShortcut(s *spec.Service) bool {
 	routed := slices.ContainsFunc(s.RealServers, func(r spec.RealServer) bool { return r.Forward == ipvs.DirectRoute })
-	return hasFlows(s) && (routed || (s.Pool != "" && !s.Tunnel.On))
+	routedPool := s.Pool != "" && !s.Tunnel.On
+	return hasFlows(s) && (routed || routedPool)
 }

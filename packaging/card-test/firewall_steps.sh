@@ -129,7 +129,8 @@ limits_on_new_connections() {
     "iptables-nft -A INPUT $IPT_TO_WEB -m conntrack --ctstate NEW $IPT_SLOW -j DROP"; do
     steps_aside 'limit' "$rule"
     on d1 'drover-director --check --strict --config d1-director.yaml' # the rule already applies
-    on d1 "drover doctor --config d1-director.yaml --role director | sed -n 's/^firewall-limit: .*Fix: //p' | grep . | tee /run/fix; sh -e /run/fix"
+    on d1 "drover doctor --config d1-director.yaml --role director | sed -n 's/^firewall-limit: .*Fix: //p' | tee /run/fix"
+    on d1 '[ -s /run/fix ]; sh -e /run/fix'
     await 60 has_no_obstacle
     through shortcut all_answered $LOW4 $WEB4
   done

@@ -6,7 +6,8 @@ set -euo pipefail
 mkdir -p "$1"
 cd "$1"
 rm -rf root
-unshare --mount mmdebstrap --variant=extract --include=busybox-static,kmod,iproute2,bash,ethtool,nginx,nftables,iptables,netbase,linux-image-amd64 trixie root
+packages=busybox-static,kmod,iproute2,bash,ethtool,nginx,nftables,iptables,netbase,linux-image-amd64
+unshare --mount mmdebstrap --variant=extract --include=$packages trixie root
 mv root/boot/vmlinuz-* vmlinuz
 version=$(ls root/usr/lib/modules)
 modules=root/usr/lib/modules/$version/kernel

@@ -34,7 +34,7 @@ func (c *Checker) checkRevivedLimits(f *spec.File) error {
 	for _, x := range found[:min(len(found), maxRevived)] {
 		lines = append(lines, fmt.Sprintf("  %s: %s. Fix: %s", x.What, x.Breaks, x.Command))
 	}
-	lines = append(lines, "fix the rules, also in the firewall's files (drover doctor lists them all), or write shortcut: always to bypass them")
+	lines = append(lines, "fix them, also in the firewall's files (drover doctor lists them all), or write shortcut: always to bypass them")
 	return errors.New(strings.Join(lines, "\n"))
 }
 

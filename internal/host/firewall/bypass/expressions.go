@@ -22,7 +22,7 @@ const (
 // decoder has the state of a rule after some of its expressions.
 type decoder struct {
 	steps   []step
-	words   [20]register // of four bytes each; the first four are those of the verdict
+	words   [20]register // of four bytes each; the first four contain the verdict
 	updated []setUpdate
 }
 

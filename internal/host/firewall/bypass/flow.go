@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Flow stands for the flows of all clients to an address and a range of ports.
+// Flow represents the flows of all clients to an address and a range of ports.
 type Flow struct {
-	To                  netip.Addr // the unspecified address stands for all of its family
+	To                  netip.Addr // the unspecified address represents all addresses of its family
 	Protocol            uint8      // TCP or UDP
 	FirstPort, LastPort uint16
 }
@@ -55,7 +55,7 @@ func portSpan(first, last uint16) span {
 type value struct {
 	spans  []span // nil if it is unknown, like the address of the client
 	varies bool   // it can differ between the packets of one flow
-	// notLoopback is set for the name or the index of an interface, to that of the loopback interface.
+	// notLoopback is set if the value identifies an interface. It is the name or the index of lo, which no such packet passes.
 	notLoopback string
 }
 

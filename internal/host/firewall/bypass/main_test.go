@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
-// TestMain runs the tests as root of a user namespace. They need the host's kernel, because those of labs have no nftables for IP.
+// TestMain runs the tests as root of a user namespace. They need the host's kernel, because the kernels of labs have no nftables for IP.
 func TestMain(m *testing.M) {
 	if os.Getuid() == 0 {
 		os.Exit(m.Run())

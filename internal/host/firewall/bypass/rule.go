@@ -54,7 +54,7 @@ type evaluation struct {
 
 	// The following describe the first part of the rule that needs each packet, by what is lost with a sample.
 	condition string // the rule's result, unless a later condition never matches
-	limit     string // also the results for other packets, but only those of this rule
+	limit     string // this rule's results, also for other packets
 	state     string // anything
 
 	logs, counts, acts bool

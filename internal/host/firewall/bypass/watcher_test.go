@@ -105,7 +105,8 @@ func TestLegacyTables(t *testing.T) {
 		h.run(tc.change)
 		changed := h.update()
 		four, six := h.Obstacle(web) != "", h.Obstacle(web6) != ""
-		if four != tc.four || six != tc.six || ((four || six) && !changed) {
+		unreported := (four || six) && !changed
+		if four != tc.four || six != tc.six || unreported {
 			t.Errorf("%s: changed: %t; %q, %q", tc.change, changed, h.Obstacle(web), h.Obstacle(web6))
 		}
 	}

@@ -10,8 +10,8 @@ import (
 // This file decodes the matches and targets of iptables, as include/uapi/linux/netfilter/xt_*.h defines them.
 
 // flowMatches have one result for all packets of a flow. Those for extension headers find none, and those for sockets no socket.
-var flowMatches = []string{"addrtype", "cgroup", "connlabel", "connmark", "devgroup", "dst", "frag", "hbh", "helper", "iprange", "ipv6header",
-	"ipvs", "mark", "owner", "physdev", "pkttype", "rpfilter", "rt", "state", "tcpmss"}
+var flowMatches = []string{"addrtype", "cgroup", "connlabel", "connmark", "devgroup", "dst", "frag", "hbh", "helper", "iprange",
+	"ipv6header", "ipvs", "mark", "owner", "physdev", "pkttype", "rpfilter", "rt", "state", "tcpmss"}
 
 // packetMatches keep no state.
 var packetMatches = []string{"bpf", "connbytes", "dscp", "ecn", "hl", "length", "mac", "string", "time", "tos", "ttl", "u32"}
