@@ -163,8 +163,9 @@ func (n *NAT) Unanswered(protocol uint8, own, vip netip.AddrPort) {
 	_ = n.answered.Delete(flowOf(protocol, own, vip)) // usually there is none
 }
 
-func flowOf(protocol uint8, own, vip netip.AddrPort) flow {
-	k := flow{Remote: vip.Addr().As16(), Own: own.Addr().As16(), Protocol: protocol}
+// flowOf returns a key. It is a pointer, because the library encodes other values with reflection.
+func flowOf(protocol uint8, own, vip netip.AddrPort) *flow {
+	k := &flow{Remote: vip.Addr().As16(), Own: own.Addr().As16(), Protocol: protocol}
 	k.RemotePort = [2]byte{byte(vip.Port() >> 8), byte(vip.Port())}
 	k.OwnPort = [2]byte{byte(own.Port() >> 8), byte(own.Port())}
 	return k

@@ -91,20 +91,20 @@ func listedPorts(s *spec.Service) (out []uint16) {
 // servingOf returns the real servers of a service that get new connections.
 func servingOf(s *spec.Service, view health.View) map[ipvs.DestKey]*spec.RealServer {
 	out := make(map[ipvs.DestKey]*spec.RealServer, len(s.RealServers))
-	facts := health.Facts{Service: s}
-	results := view[s.Key]
-	if results != nil && s.Checked() {
-		facts.Checked, facts.Sorry = true, results.Sorry
-	}
 	for i := range s.RealServers {
-		d := &s.RealServers[i]
-		facts.Server = d
-		if facts.Checked {
-			facts.Verdict = results.Servers[d.DestKey]
-		}
-		if weight, in := facts.Weight(); in && weight > 0 {
+		if d := &s.RealServers[i]; isServing(s, d, view[s.Key]) {
 			out[d.DestKey] = d
 		}
 	}
 	return out
+}
+
+// isServing reports whether a real server of a service gets new connections. results may be nil.
+func isServing(s *spec.Service, d *spec.RealServer, results *health.Service) bool {
+	facts := health.Facts{Service: s, Server: d}
+	if results != nil && s.Checked() {
+		facts.Checked, facts.Sorry, facts.Verdict = true, results.Sorry, results.Servers[d.DestKey]
+	}
+	weight, in := facts.Weight()
+	return in && weight > 0
 }

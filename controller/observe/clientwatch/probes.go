@@ -198,15 +198,14 @@ func (s *site) serverProbes(vip netip.Addr) (out []echo.Probe) {
 		if ports := listedPorts(svc); len(ports) > 0 && svc.Transport() == ipvs.TCP && (vip.Is4() || !s.sloppy) {
 			t.VIP = netip.AddrPortFrom(vip, ports[0])
 		}
-		if len(out) == maxServerEchoes {
-			break
-		}
-		serving := servingOf(svc, s.view)
 		for i := range svc.RealServers {
+			if len(out) == maxServerEchoes {
+				return out
+			}
 			d := &svc.RealServers[i]
-			if !seen[d.Addr] && !s.hosts[d.Addr] && !s.scheduled(&t) && len(out) < maxServerEchoes {
+			if !seen[d.Addr] && !s.hosts[d.Addr] && !s.scheduled(&t) {
 				seen[d.Addr], t.Server = true, d.Addr
-				out = append(out, echo.Probe{Target: t, Via: d.Destination, InService: serving[d.DestKey] != nil})
+				out = append(out, echo.Probe{Target: t, Via: d.Destination, InService: isServing(svc, d, s.view[svc.Key])})
 			}
 		}
 	}
