@@ -73,6 +73,7 @@ type Client struct {
 	names     names
 	dests     []DestinationEntry // of one service, while it is read
 	lastDests []DestinationEntry // memory for the previous reading of a long list
+	confirmed map[Key]listID     // the long lists of earlier readings
 	// services is the length of the last list of services, and the initial capacity of the next.
 	services int
 }

@@ -3,6 +3,7 @@ package ipvs
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -203,10 +204,39 @@ func serviceKey(s *ServiceEntry) Key { return s.Key }
 
 func destKey(d *DestinationEntry) DestKey { return d.DestKey }
 
+// maxConfirmed limits the long lists of destinations that a client remembers, because those of deleted services stay.
+const maxConfirmed = 4096
+
+var listSeed = maphash.MakeSeed()
+
+// listID identifies the keys of a list of destinations, and their order.
+type listID struct {
+	length int
+	sum    uint64
+}
+
+func identify(list []DestinationEntry) listID {
+	var h maphash.Hash
+	h.SetSeed(listSeed)
+	for i := range list {
+		maphash.WriteComparable(&h, list[i].DestKey)
+	}
+	return listID{len(list), h.Sum64()}
+}
+
+// confirm records a list on which two readings have agreed.
+func (c *Client) confirm(k Key, id listID) {
+	if c.confirmed == nil || len(c.confirmed) >= maxConfirmed {
+		c.confirmed = make(map[Key]listID)
+	}
+	c.confirmed[k] = id
+}
+
 // dumpDests reads the destinations of a service and appends them to list; there are none if the service does not exist (the kernel does not
 // report that).
 func (c *Client) dumpDests(op *operation, list []DestinationEntry, k Key, passes int) ([]DestinationEntry, error) {
 	start := len(list)
+	list = slices.Grow(list, c.confirmed[k].length)
 	var all []DestinationEntry // the union of the readings before the last
 	before := c.lastDests[:0]
 	for pass := 0; ; pass++ {
@@ -222,8 +252,11 @@ func (c *Client) dumpDests(op *operation, list []DestinationEntry, k Key, passes
 		}
 		now := unique(list[start:], destKey, DestKey.Compare)
 		list = list[:start+len(now)]
-		switch {
+		switch id := identify(now); {
+		case id == c.confirmed[k]: // an earlier listing can serve as the first reading, because the kernel sends new destinations first
+			return list, nil
 		case pass > 0 && slices.EqualFunc(before, now, func(a, b DestinationEntry) bool { return a.DestKey == b.DestKey }):
+			c.confirm(k, id)
 			return list, nil
 		case pass == passes && pass > 0:
 			return append(list[:start], unique(slices.Concat(all, before, now), destKey, DestKey.Compare)...), nil
