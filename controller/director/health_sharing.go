@@ -20,8 +20,28 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// shareInterval is the minimum interval between two announcements of check results.
-const shareInterval = 100 * time.Millisecond
+const (
+	// shareInterval is the minimum interval between two announcements of check results.
+	shareInterval = 100 * time.Millisecond
+	// sharePerFailure makes it longer in a mass failure, up to a second for a full record: each director decodes and evaluates all of it.
+	sharePerFailure = 3 * time.Millisecond
+)
+
+// sharePause returns the time until the results that follow a record of s may be announced.
+func sharePause(s *spec.Spec, record *healthcheck.Shared) time.Duration {
+	if slices.ContainsFunc(s.VIPs, func(v spec.VIP) bool { return v.IsAnycast() }) { // the other directors serve clients too
+		return shareInterval
+	}
+	failed := 0
+	for _, servers := range record.Services {
+		for _, x := range servers {
+			if x.State == health.Down.String() {
+				failed++
+			}
+		}
+	}
+	return max(shareInterval, time.Duration(failed)*sharePerFailure)
+}
 
 // sharing makes all directors use the check results of the active director of each service.
 type sharing struct {
@@ -60,14 +80,15 @@ func (s *sharing) run(ctx context.Context) {
 			continue
 		}
 		sentSpec, sentView = inForce, view
-		if err := healthRecord.Publish(s.node, health.Share(inForce, view, time.Now())); err != nil {
+		record := health.Share(inForce, view, time.Now())
+		if err := healthRecord.Publish(s.node, record); err != nil {
 			sentSpec = nil
 			s.log.Warn("failed to announce the health of real servers to the other directors", "error", err)
 		}
 		select { // collects further results
 		case <-ctx.Done():
 			return
-		case <-time.After(shareInterval):
+		case <-time.After(sharePause(inForce, &record)):
 		}
 	}
 }

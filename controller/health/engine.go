@@ -425,7 +425,7 @@ func (e *Engine) pace(now time.Time) {
 	for k := range e.services {
 		e.dirty[k] = true
 	}
-	e.pacer.skipPause()
+	e.pacer.refill()
 }
 
 // result processes the result of a probe.

@@ -19,13 +19,20 @@ type evaluationPacer struct {
 	full time.Time // when the bucket is full again
 }
 
-// record accounts for an evaluation of a number of real servers.
-func (p *evaluationPacer) record(now time.Time, servers int) {
-	pause := min(time.Duration(servers)*pausePerServer, maxEvaluationPause)
-	debt := min(max(p.full.Sub(now), 0)+pause, evaluationBurst*maxEvaluationPause)
+// record accounts for an evaluation of a number of real servers. follows is set on a standby that has the results of the active director;
+// its own are then less urgent.
+func (p *evaluationPacer) record(now time.Time, servers int, follows bool) {
+	pause, longest := min(time.Duration(servers)*pausePerServer, maxEvaluationPause), maxEvaluationPause
+	if follows {
+		pause, longest = pause*standbyPace, longest*standbyPace
+	}
+	debt := min(max(p.full.Sub(now), 0)+pause, evaluationBurst*longest)
 	p.full = now.Add(debt)
 	p.next = now.Add(max(minEvaluationPause, min(debt-(evaluationBurst-1)*pause, pause)))
 }
+
+// refill forgets the earlier evaluations.
+func (p *evaluationPacer) refill() { *p = evaluationPacer{} }
 
 // skipPause allows the next evaluation at once.
 func (p *evaluationPacer) skipPause() { p.next = time.Time{} }

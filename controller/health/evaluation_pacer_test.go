@@ -10,7 +10,7 @@ func TestOnlyLongSeriesOfEvaluationsArePaced(t *testing.T) {
 		var p evaluationPacer
 		now := time.Now()
 		evaluate := func() time.Duration {
-			p.record(now, servers)
+			p.record(now, servers, false)
 			pause := p.next.Sub(now)
 			now = p.next
 			return pause
@@ -29,5 +29,21 @@ func TestOnlyLongSeriesOfEvaluationsArePaced(t *testing.T) {
 			}
 			now = now.Add(evaluationBurst * maxEvaluationPause)
 		}
+	}
+}
+
+func TestStandbyEvaluatesItsOwnResultsLessOften(t *testing.T) {
+	var p evaluationPacer
+	now := time.Now()
+	for range 2 * evaluationBurst {
+		p.record(now, 1000, true)
+	}
+	if got := p.next.Sub(now); got != standbyPace*maxEvaluationPause {
+		t.Errorf("the pause is %s", got)
+	}
+	p.refill() // it has taken over
+	p.record(now, 1000, false)
+	if got := p.next.Sub(now); got != minEvaluationPause {
+		t.Errorf("the pause after a takeover is %s", got)
 	}
 }
