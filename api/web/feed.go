@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -36,12 +37,16 @@ const (
 // Part is a part of the daemon's state that the page shows.
 type Part struct {
 	Name string // name of the browser event
-	// Get returns the state, which is encoded as JSON. If the error has a method HTTPStatus, the page receives that status.
+	// Get returns the state, which is encoded as JSON unless it is [Encoded]. If the error has a method HTTPStatus, the page receives that
+	// status.
 	Get  func(ctx context.Context) (any, error)
 	Path string // path of a GET request to Options.Source, if Get is nil
 	// Urgent parts update the others when they change, such as events.
 	Urgent bool
 }
+
+// Encoded is valid JSON on one line. It must not be modified.
+type Encoded []byte
 
 // feed requests the parts from the daemon, once for all viewers, and only while there are any.
 type feed struct {
@@ -153,6 +158,9 @@ func (f *feed) read(ctx context.Context, p *Part) (status int, b []byte, err err
 	if err != nil {
 		status, v = statusOf(err), map[string]string{"error": err.Error()}
 	}
+	if encoded, ok := v.(Encoded); ok {
+		return status, encoded, nil
+	}
 	b, err = json.Marshal(v)
 	return status, b, err
 }
@@ -192,7 +200,8 @@ func (f *feed) live(w http.ResponseWriter, r *http.Request, p person, first any)
 	c := http.NewResponseController(w)
 	send := func(event string, data []byte) bool {
 		_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
-		_, err := fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, data)
+		message := net.Buffers{[]byte("event: " + event + "\ndata: "), data, []byte("\n\n")}
+		_, err := message.WriteTo(w)
 		return err == nil && c.Flush() == nil
 	}
 	b, err := json.Marshal(first)

@@ -85,8 +85,6 @@ func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (l
 }
 
 // serveEvents returns the events of this director, without waiting for one.
-func (s *Server) serveEvents(ctx context.Context, q gossip.EventsRequest) ([]admin.Event, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	cancel()
-	return s.events.After(ctx, q.After), nil
+func (s *Server) serveEvents(_ context.Context, q gossip.EventsRequest) ([]admin.Event, error) {
+	return s.EventsAfter(q.After), nil
 }

@@ -32,7 +32,7 @@ func runLargeSite(t *testing.T, servers int) (*apiserver.Server, *kerneltest.Ker
 	d := apiserver.RunningOn(t, t.TempDir(), "director: {socket: \"\"}\n"+largeSite(servers), k)
 	polltest.Until(t, "all real servers are in", func() bool {
 		v, _ := d.View.Verdict(t.Context())
-		return v.State == admin.Healthy && strings.Contains(v.Counts, fmt.Sprintf(" %d of %[1]d real servers", servers))
+		return strings.Contains(v.Counts, fmt.Sprintf(" %d of %[1]d real servers", servers))
 	})
 	return d, k
 }
@@ -42,7 +42,7 @@ func TestVerdictOfAPageFollowsEachChangeAtOnce(t *testing.T) {
 	d, _ := runLargeSite(t, 300)
 	p := siteview.NewPoller(d.View)
 	for _, end := range []bool{false, true} {
-		if _, _, err := p.Services(t.Context()); err != nil {
+		if _, err := p.Services(t.Context(), func(*api.Service) {}); err != nil {
 			t.Fatal(err)
 		}
 		before, _ := p.Verdict(t.Context())

@@ -108,5 +108,12 @@ func noLoginLink(string) (string, error) {
 // Events returns the stored events, oldest first.
 func (s *Server) Events() []admin.Event { return s.events.All() }
 
+// EventsAfter returns the stored events with a higher number, oldest first.
+func (s *Server) EventsAfter(seq uint64) []admin.Event {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel() // it must not wait for one
+	return s.events.After(ctx, seq)
+}
+
 // AddEvent stores and logs an event.
 func (s *Server) AddEvent(level slog.Level, kind, text string) { s.events.Add(level, kind, "%s", text) }

@@ -13,12 +13,9 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/siteview"
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
 )
-
-const shownEvents = 200
 
 // New returns the web page of a director. metrics is from [apiserver.Server.Monitoring].
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
@@ -31,13 +28,10 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 			part("status", func(ctx context.Context) (*controller.Status, error) { return shownStatus(ctx, d.View) }),
 			// Without the drains of all directors: collecting them takes seconds while a director fails.
 			part("cluster", d.View.ClusterWithoutChecks),
-			part("services", func(ctx context.Context) (*serviceList, error) { return listOf(poller.Services(ctx)) }),
+			{Name: "services", Get: (&serviceList{poller: poller}).get},
 			part("verdict", poller.Verdict),
 			part("routing", func(ctx context.Context) (*gossip.Routing, error) { return d.View.Routing(ctx), nil }),
-			urgent(part("events", func(context.Context) ([]admin.Event, error) {
-				l := d.Events()
-				return l[max(0, len(l)-shownEvents):], nil
-			})),
+			{Name: "events", Get: (&eventList{after: d.EventsAfter}).get, Urgent: true},
 			part("history", d.History),
 		},
 		Charts: charts(d),
@@ -62,9 +56,4 @@ func part[T any](name string, get func(context.Context) (T, error)) web.Part {
 		v, err := get(ctx)
 		return routes.AdjustTimes(v), err
 	}}
-}
-
-func urgent(p web.Part) web.Part {
-	p.Urgent = true
-	return p
 }

@@ -1,78 +1,119 @@
 package page
 
 import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/api/web"
+	"github.com/drover-lb/drover/controller/server/siteview"
 )
 
-// serviceList is an [api.Services] with only those fields of the real servers that the page shows, because it is encoded and sent every
-// few seconds.
+// serviceList is the part of the page with the services. It has the keys of [api.Services], but only those that the page shows. Real
+// servers are encoded without reflection, which would be most of the cost of an open page. Only one goroutine may use a serviceList.
 type serviceList struct {
-	When     time.Time `json:"when"`
-	Counted  []string  `json:"counted,omitempty"`
-	Services []service `json:"services"`
+	poller *siteview.Poller
+	size   int // of the last list, in bytes
 }
 
-type service struct {
-	api.Service
-	Servers []server `json:"servers"`
-}
-
-// server has the same keys as [api.Server].
-type server struct {
-	Name      string        `json:"name"`
-	Server    string        `json:"server"`
-	Weight    uint32        `json:"weight"`
-	Drain     *api.Drain    `json:"drain,omitempty"`
-	State     string        `json:"state"`
-	Since     *time.Time    `json:"since,omitempty"`
-	Reasons   []api.Reason  `json:"reasons,omitempty"`
-	Condition api.Condition `json:"condition"`
-	Health    string        `json:"health,omitempty"`
-	Failure   string        `json:"failure,omitempty"`
-	Counts    struct {
-		Active   uint64 `json:"active"`
-		Inactive uint64 `json:"inactive"`
-	} `json:"counts"`
-	Traffic struct {
-		Connections uint64 `json:"connections"`
-	} `json:"traffic"`
-	LastCheck *lastCheck `json:"last_check,omitempty"`
-}
-
-type lastCheck struct {
-	Type     string    `json:"type"`
-	Reply    string    `json:"reply,omitempty"`
-	When     time.Time `json:"when"`
-	Took     float64   `json:"took_seconds"`
-	Error    string    `json:"error,omitempty"`
-	Failures int       `json:"times_down"`
-}
-
-// listOf converts a stream of services.
-func listOf(head *api.Services, each func(func(*api.Service)), err error) (*serviceList, error) {
+// get implements [web.Part].Get.
+func (l *serviceList) get(ctx context.Context) (any, error) {
+	b := make([]byte, 0, l.size+l.size/16)
+	b = append(b, `{"services":[`...)
+	head, err := l.poller.Services(ctx, func(svc *api.Service) {
+		b = append(appendService(b, routes.AdjustTimes(svc).(*api.Service)), ',')
+	})
 	if err != nil {
 		return nil, err
 	}
-	out := &serviceList{When: head.When, Counted: head.Counted, Services: []service{}}
-	each(func(svc *api.Service) {
-		s := service{Service: *svc, Servers: make([]server, len(svc.Servers))}
-		s.Service.Servers = nil
-		for i := range svc.Servers {
-			s.Servers[i] = serverOf(&svc.Servers[i])
-		}
-		out.Services = append(out.Services, s)
-	})
-	return out, nil
+	b = appendJSON(append(closeList(b), `,"when":`...), routes.AdjustTimes(head.When))
+	b = appendJSON(append(b, `,"counted":`...), head.Counted)
+	l.size = len(b) + 1
+	return web.Encoded(append(b, '}')), nil
 }
 
-func serverOf(d *api.Server) server {
-	out := server{Name: d.Name, Server: d.Server, Weight: d.Weight, Drain: d.Drain, State: d.State, Since: d.Since, Reasons: d.Reasons,
-		Condition: d.Condition, Health: d.Health, Failure: d.Failure}
-	out.Counts.Active, out.Counts.Inactive, out.Traffic.Connections = d.Counts.Active, d.Counts.Inactive, d.Traffic.Connections
-	if c := d.LastCheck; c != nil {
-		out.LastCheck = &lastCheck{Type: c.Type, Reply: c.Reply, When: c.When, Took: c.Took, Error: c.Error, Failures: c.Failures}
+func appendService(b []byte, svc *api.Service) []byte {
+	b = appendJSON(b, struct {
+		*api.Service
+		Omitted *struct{} `json:"servers,omitempty"`
+	}{Service: svc})
+	b = append(b[:len(b)-1], `,"servers":[`...) // the object always has a field
+	for i := range svc.Servers {
+		b = append(appendServer(b, &svc.Servers[i]), ',')
 	}
-	return out
+	return append(closeList(b), '}')
+}
+
+// closeList ends a list in which each element is followed by a comma.
+func closeList(b []byte) []byte {
+	if b[len(b)-1] == ',' {
+		b = b[:len(b)-1]
+	}
+	return append(b, ']')
+}
+
+func appendServer(b []byte, d *api.Server) []byte {
+	b = appendNumber(b, `{"weight":`, uint64(d.Weight))
+	b = appendText(b, `,"name":`, d.Name)
+	b = appendText(b, `,"server":`, d.Server)
+	b = appendText(b, `,"state":`, d.State)
+	b = appendText(b, `,"condition":`, string(d.Condition))
+	b = appendText(b, `,"health":`, d.Health)
+	b = appendText(b, `,"failure":`, d.Failure)
+	b = appendNumber(b, `,"counts":{"active":`, d.Counts.Active)
+	b = appendNumber(b, `,"inactive":`, d.Counts.Inactive)
+	b = append(appendNumber(b, `},"traffic":{"connections":`, d.Traffic.Connections), '}')
+	if d.Since != nil {
+		b = appendTime(b, `,"since":`, *d.Since)
+	}
+	if d.Drain != nil {
+		b = appendJSON(append(b, `,"drain":`...), d.Drain)
+	}
+	if len(d.Reasons) > 0 {
+		b = appendJSON(append(b, `,"reasons":`...), d.Reasons)
+	}
+	if c := d.LastCheck; c != nil {
+		b = appendTime(b, `,"last_check":{"when":`, c.When)
+		b = strconv.AppendFloat(append(b, `,"took_seconds":`...), c.Took, 'g', -1, 64)
+		b = appendText(b, `,"type":`, c.Type)
+		b = appendText(b, `,"reply":`, c.Reply)
+		b = appendText(b, `,"error":`, c.Error)
+		b = append(appendNumber(b, `,"times_down":`, uint64(c.Failures)), '}')
+	}
+	return append(b, '}')
+}
+
+func appendNumber(b []byte, prefix string, n uint64) []byte {
+	return strconv.AppendUint(append(b, prefix...), n, 10)
+}
+
+func appendTime(b []byte, prefix string, t time.Time) []byte {
+	b = append(append(b, prefix...), '"')
+	return append(t.AppendFormat(b, time.RFC3339Nano), '"')
+}
+
+// appendText appends nothing for an empty text.
+func appendText(b []byte, prefix, text string) []byte {
+	if text == "" {
+		return b
+	}
+	b = append(b, prefix...)
+	if slices.ContainsFunc([]byte(text), needsEscape) {
+		return appendJSON(b, text)
+	}
+	return append(append(append(b, '"'), text...), '"')
+}
+
+func needsEscape(c byte) bool {
+	printable := c >= ' ' && c <= '~'
+	return !printable || c == '"' || c == '\\'
+}
+
+func appendJSON(b []byte, v any) []byte {
+	encoded, _ := json.Marshal(v) // the values of the API always encode
+	return append(b, encoded...)
 }

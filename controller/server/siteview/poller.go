@@ -43,15 +43,25 @@ type tallyInputs struct {
 // NewPoller returns a Poller of a site.
 func NewPoller(site *Reader) *Poller { return &Poller{site: site} }
 
-// Services is like [Reader.StreamServices] for all services, without the pools of distributors.
-func (p *Poller) Services(ctx context.Context) (head *api.Services, each func(func(*api.Service)), err error) {
-	list := p.site.listOnce(ctx)
-	if p.latest.Load() != nil {
-		if _, err := p.refresh(ctx, list); err != nil {
-			return nil, nil, err
-		}
+// Services passes the services of [Reader.Services] to f, which must not keep them, and returns the rest of the list without its pools.
+func (p *Poller) Services(ctx context.Context, f func(*api.Service)) (*api.Services, error) {
+	when := time.Now()
+	inputs, err := p.inputs(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return p.site.streamServices(ctx, list, AllPeers)
+	head, each, err := p.site.streamServices(ctx, p.site.listOnce(ctx), AllPeers)
+	if err != nil {
+		return nil, err
+	}
+	t, servers := new(verdict.Tally), 0
+	each(func(svc *api.Service) {
+		servers += len(svc.Servers)
+		t.Add(svc)
+		f(svc)
+	})
+	p.keep(&datedTally{t, inputs, when}, servers)
+	return head, nil
 }
 
 // Verdict is like [Reader.Verdict].
@@ -68,28 +78,25 @@ func (p *Poller) Verdict(ctx context.Context) (*admin.Verdict, error) {
 
 // tally returns the latest tally if it still applies, and otherwise a new one.
 func (p *Poller) tally(ctx context.Context) (*verdict.Tally, error) {
-	if t := p.latest.Load(); t != nil && time.Since(t.when) < maxTallyAge {
-		if now, err := p.inputs(ctx); err == nil && now == t.inputs {
-			return t.Tally, nil
-		}
-	}
-	return p.refresh(ctx, p.site.listOnce(ctx))
-}
-
-// refresh returns a new tally. list must not have been called yet, so that the table is newer than the recorded inputs.
-func (p *Poller) refresh(ctx context.Context, list lister) (*verdict.Tally, error) {
 	when := time.Now()
 	inputs, err := p.inputs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	t, servers, err := p.site.tally(ctx, list)
-	if err != nil || servers < minReusedServers {
-		p.latest.Store(nil)
-	} else {
-		p.latest.Store(&datedTally{t, inputs, when})
+	if t := p.latest.Load(); t != nil && t.inputs == inputs && when.Sub(t.when) < maxTallyAge {
+		return t.Tally, nil
 	}
+	t, servers, err := p.site.tally(ctx, p.site.listOnce(ctx))
+	p.keep(&datedTally{t, inputs, when}, servers)
 	return t, err
+}
+
+// keep stores the tally of a large site. Its inputs must have been read before its table.
+func (p *Poller) keep(t *datedTally, servers int) {
+	if servers < minReusedServers {
+		t = nil
+	}
+	p.latest.Store(t)
 }
 
 func (p *Poller) inputs(ctx context.Context) (tallyInputs, error) {
