@@ -231,7 +231,8 @@ func TestMassFailureReadsItsServiceRarely(t *testing.T) {
 			h.changed <- struct{}{}
 			time.Sleep(rereadAfter / 5)
 		}
-		if lists, reads = k.Lists()-lists, counted.reads.Load()-reads; lists != 0 || reads != 2 {
+		lists, reads = k.Lists()-lists, counted.reads.Load()-reads
+		if lists != 0 || reads != 2 {
 			t.Errorf("%d listings, and %d reads of the service; want 0 and 2", lists, reads)
 		}
 		w.wantTable(file(servers[10:]))

@@ -415,3 +415,25 @@ func TestDialHere(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestUnchangedLongListIsReadOnce(t *testing.T) {
+	k, c := newFake(t)
+	s := ServiceEntry{Service: service(key(TCP, "192.0.2.10:80"), "rr")}
+	list := func(servers int) (reads uint64) {
+		s.Destinations = nil
+		for i := range servers {
+			s.Destinations = append(s.Destinations, DestinationEntry{Destination: dest(fmt.Sprintf("10.0.0.%d:80", 1+i), 1)})
+		}
+		k.mu.Lock()
+		k.services = []ServiceEntry{s}
+		k.mu.Unlock()
+		before := c.Counters().Reads
+		if got := table(t, c)[s.Service]; len(got) != servers {
+			t.Fatalf("got %v, want %d servers", got, servers)
+		}
+		return c.Counters().Reads - before
+	}
+	if first, unchanged, changed := list(200), list(200), list(201); unchanged != first-1 || changed != first {
+		t.Errorf("%d requests at first, %d for the same list, %d for another one", first, unchanged, changed)
+	}
+}

@@ -132,8 +132,8 @@ func TestPublicRequests(t *testing.T) {
 			got[event] = text
 		}
 	}
-	for event, want := range map[string]string{"hello": `{"kind":"director","version":"","host":"here","operator":false}`, "status": `{"a":1,"b":2}`,
-		"cluster": `{"no_answer":"alone","status":404}`} {
+	for event, want := range map[string]string{"hello": `{"kind":"director","version":"","host":"here","operator":false}`,
+		"status": `{"a":1,"b":2}`, "cluster": `{"no_answer":"alone","status":404}`} {
 		if got[event] != want {
 			t.Errorf("%s: got %s, want %s", event, got[event], want)
 		}

@@ -45,7 +45,8 @@ func TestNewKeyGoesToConfirmedNodes(t *testing.T) {
 		{"add - --nodes d1", key, false, []string{changed}, 0, []string{add(`,"nodes":["d1"]`)}, nil},
 		{"add -", key, true, nil, 2, nil, []string{"name the nodes that may have the key"}},
 		{"add KEY", "", false, []string{changed}, 0, []string{add("")}, []string{visible, all}}, // as in scripts for 0.2
-		{"add KEY", "y\n", true, []string{members, changed}, 0, []string{"GET /v1/cluster?tables=false", add(`,"nodes":["d1","x"]`)}, []string{visible}},
+		{"add KEY", "y\n", true, []string{members, changed}, 0,
+			[]string{"GET /v1/cluster?tables=false", add(`,"nodes":["d1","x"]`)}, []string{visible}},
 		{"use FILE", "", false, []string{changed}, 0, []string{`POST /v1/keys {"op":"use","key":"` + fp + `"}`}, nil},
 		{"use KEY", "", false, []string{changed}, 0, []string{`POST /v1/keys {"op":"use","key":"` + fp + `"}`}, []string{visible}},
 		{"remove 0123456789abcdef --nodes d1", "", false, []string{changed}, 0, []string{`POST /v1/keys {"op":"remove","key":"0123456789abcdef","nodes":["d1"]}`}, nil},

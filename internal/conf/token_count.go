@@ -147,9 +147,10 @@ func (c *tokenCounter) skipQuoted(quote byte) {
 	for c.offset < len(c.text) {
 		char, rest := c.text[c.offset], c.text[c.offset+1:]
 		c.offset++
-		escapes := (quote == '"' && char == '\\') || (quote == '\'' && char == quote && bytes.HasPrefix(rest, []byte("'")))
+		backslash := quote == '"' && char == '\\'
+		doubled := quote == '\'' && char == quote && bytes.HasPrefix(rest, []byte("'"))
 		switch {
-		case escapes && len(rest) > 0:
+		case doubled, backslash && len(rest) > 0:
 			c.offset++
 		case char == quote:
 			return

@@ -67,7 +67,8 @@ func TestListWithTheCountersOfAStandby(t *testing.T) {
 	for _, d := range []*apiserver.Server{active, standby} {
 		polltest.Until(t, "all real servers serve", func() bool {
 			list, err := d.View.Services(t.Context())
-			return err == nil && len(list.Counted) == 2 && len(list.Services) == 1 && list.Services[0].Count(api.Serving) == 3
+			complete := err == nil && len(list.Counted) == 2
+			return complete && len(list.Services) == 1 && list.Services[0].Count(api.Serving) == 3
 		})
 	}
 }
