@@ -60,6 +60,7 @@ type Node struct {
 	running   context.Context // of Run; set before ml
 	transport *meter          // likewise
 
+	began        atomic.Pointer[time.Time] // when memberlist started its tickers
 	started      atomic.Bool
 	handlers     map[byte]*handler    // not modified after Run
 	serve        map[byte]RequestFunc // not modified after Run
@@ -127,6 +128,7 @@ func New(opt Options) (*Node, error) {
 		conflicts: make(map[netip.AddrPort]*Conflict), joins: make(chan netip.AddrPort, joinAtOnce),
 	}
 	n.alive.Store(1)
+	n.began.Store(new(time.Now()))
 	n.start = uint64(opt.now().UnixNano())
 	n.epoch = n.start
 	n.gossiped = &memberlist.TransmitLimitedQueue{RetransmitMult: retransmitMult, NumNodes: func() int { return int(n.alive.Load()) }}
@@ -142,6 +144,10 @@ func (n *Node) Name() string { return n.opt.Name }
 
 // Ready returns a channel that is closed once the node listens.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// Uptime returns how long the node has listened; before that, the time since New. It gossips and probes at multiples of the intervals in
+// [Timing].
+func (n *Node) Uptime() time.Duration { return time.Since(*n.began.Load()) }
 
 // Address returns the address at which others reach this node. It is valid once Ready is closed.
 func (n *Node) Address() netip.AddrPort {
@@ -233,6 +239,7 @@ func (n *Node) Run(ctx context.Context) error {
 		_ = t.Shutdown()
 		return fmt.Errorf("cluster: failed to start: %w", err)
 	}
+	n.began.Store(new(time.Now()))
 	n.ml.Store(ml)
 	close(n.ready)
 

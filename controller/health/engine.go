@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/loadweights"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/host/alarm"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -97,6 +98,7 @@ type Engine struct {
 	checks   map[spec.Check]*spec.Check
 	targets  targetSet
 	spare    []*healthcheck.Polled // ended probes, for reuse
+	punctual alarm.Alarm           // for the waits of the poller
 	queue    queue
 	waiting  []*target // targets that wait for their private service
 	inFlight int
@@ -273,6 +275,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	defer cancel()
 	if p := e.opts.Poller; p != nil {
 		defer p.Close()
+		defer e.punctual.Close()
 		context.AfterFunc(ctx, p.Wake)
 	}
 	for ctx.Err() == nil {

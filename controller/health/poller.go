@@ -78,6 +78,7 @@ func (e *Engine) await(ctx context.Context, running *sync.WaitGroup, timer *time
 }
 
 func (e *Engine) poll(ctx context.Context, running *sync.WaitGroup, wait time.Duration) {
+	e.punctual.Set(wait)
 	for _, p := range e.opts.Poller.Wait(time.Now().Add(wait)) {
 		t := p.Owner.(*target)
 		t.polled = nil

@@ -34,6 +34,8 @@ type member struct {
 	streams    stream.Server // of connections, to directors
 	unreported atomic.Int64  // see [gossip.Agent.Fit]
 
+	encoder heartbeatEncoder
+
 	dataDir string // "" for none
 	log     *slog.Logger
 	node    *cluster.Node

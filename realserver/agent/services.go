@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/host/alarm"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver/listening"
@@ -23,8 +23,11 @@ const checkInterval = gossip.HeartbeatStep
 // watchServices checks the services of the pool on this host, and reports changes to the directors immediately.
 // In between, it sends heartbeats, which only services with health checks need.
 func (m *member) watchServices(ctx context.Context, cfg func() *agentconf.Config) {
-	ticker := wakeup.NewTicker(checkInterval)
-	ticker.Stop() // until a director announces a service
+	var punctual alarm.Alarm
+	defer punctual.Close()
+	// Checks fall on the ticks of the gossip, so that both share their wake-ups.
+	nextCheck := func() <-chan time.Time { return punctual.After(checkInterval - m.node.Uptime()%checkInterval) }
+	var due <-chan time.Time // nil until a director announces a service
 	sockets, err := listening.OpenSockets()
 	if err != nil {
 		problem.DaemonFault.Log(m.log, "cannot check the services of this host", err)
@@ -34,7 +37,6 @@ func (m *member) watchServices(ctx context.Context, cfg func() *agentconf.Config
 	tracker := listenerTracker{translations: listening.EachTranslation}
 	var checked, unchecked, services []listening.Service // services has both
 	next := time.Time{}                                  // next heartbeat
-	ticking := false
 	for {
 		select {
 		case <-ctx.Done():
@@ -44,27 +46,24 @@ func (m *member) watchServices(ctx context.Context, cfg func() *agentconf.Config
 			checked, unchecked = m.services(checked, cfg().AllPools()...), m.uncheckedServices(unchecked, cfg().AllPools())
 			services = slices.Concat(checked, unchecked)
 			switch wanted := len(services) > 0; {
-			case wanted && !ticking:
-				ticker.Reset(checkInterval)
-			case !wanted && ticking:
-				ticker.Stop()
+			case wanted && due == nil:
+				due = nextCheck()
+			case !wanted && due != nil:
+				due = nil
 				tracker.step(nil, nil, netip.Addr{})
 				m.setDown(nil, nil)
 			}
 			if !slices.Equal(before, checked) {
 				m.setDown(tracker.down, checked)
 			}
-			ticking = len(services) > 0
 			if m.heartbeats.Swap(len(checked) > 0) && len(checked) == 0 {
 				m.sendHeartbeat(cfg(), 0)
 			}
 			continue
-		case <-ticker.C:
+		case <-due:
+			due = nextCheck()
 		}
 		c := cfg()
-		if len(services) == 0 {
-			continue // the timer expired before it was stopped
-		}
 		if sockets != nil {
 			listeners, err := sockets.Listeners(services)
 			problem.DaemonFault.Log(m.log, "cannot check the services of this host", err)
@@ -121,12 +120,9 @@ func (m *member) sendHeartbeat(c *agentconf.Config, every time.Duration) {
 	if down := m.down.Load(); down != nil {
 		b.Down = *down
 	}
-	message, err := json.Marshal(b)
-	if err != nil || len(message) > maxHeartbeat {
-		b.Down, b.DownInRecord = nil, true
-		if message, err = json.Marshal(b); err != nil {
-			return
-		}
+	message, err := m.encoder.encode(b)
+	if err != nil {
+		return
 	}
 	for _, v := range m.knownDirectors(c.Cluster) {
 		if x, ok := m.node.Member(v.Name); !v.Director || !ok || x.State != cluster.Alive {
@@ -137,9 +133,6 @@ func (m *member) sendHeartbeat(c *agentconf.Config, every time.Duration) {
 		}
 	}
 }
-
-// maxHeartbeat limits the size of a heartbeat, in bytes.
-const maxHeartbeat = 1000
 
 // services returns the services of pools that directors announce, or last while no live director has a specification: distributors still
 // use the results.
