@@ -28,7 +28,7 @@ const (
 	// A heartbeat brings forward a check that is due within checkAhead, at most once in minCheckGap. Punctual agents then never let the
 	// timer expire, which costs a wake-up. checkAhead exceeds the time by which a heartbeat may be late.
 	checkAhead  = gossip.MinHeartbeatInterval / 3
-	minCheckGap = gossip.MinHeartbeatInterval / 20
+	minCheckGap = gossip.MinHeartbeatInterval / 8
 )
 
 // lateAfter returns the time after the last heartbeat from which on an agent is late. A heartbeat that is slightly late or lost only costs
@@ -232,7 +232,7 @@ func (b *heartbeats) checkAgents(now time.Time) (next time.Time) {
 		return now.Add(gossip.MinHeartbeatInterval)
 	}
 	changed := false
-	next = now.Add(gossip.MinHeartbeatInterval) // an agent that appears from now on cannot be late before that
+	wait := gossip.MinHeartbeatInterval // an agent that appears from now on cannot be late before that
 	for name, x := range b.agents {
 		age := now.Sub(x.when)
 		if age > agentTTL {
@@ -240,17 +240,18 @@ func (b *heartbeats) checkAgents(now time.Time) (next time.Time) {
 			changed = true
 			continue
 		}
-		late, silent := age >= x.lateAfter(), age >= x.silentAfter()
+		lateIn, silentIn := x.lateAfter()-age, x.silentAfter()-age
+		late, silent := lateIn <= 0, silentIn <= 0
 		changed = changed || late != x.late || silent != x.silent
 		x.late, x.silent = late, silent
-		for _, at := range []time.Time{x.when.Add(x.lateAfter()), x.when.Add(x.silentAfter())} {
-			if at.After(now) && at.Before(next) {
-				next = at
-			}
+		if !late {
+			wait = min(wait, lateIn)
+		} else if !silent {
+			wait = min(wait, silentIn)
 		}
 	}
 	if changed {
 		b.passOn()
 	}
-	return next
+	return now.Add(wait)
 }

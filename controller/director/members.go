@@ -30,9 +30,8 @@ type Members struct {
 	closed   map[string][]string // [gossip.Agent].Closed, by node
 	draining []string            // members that have requested a drain
 	drained  []string            // draining members whose weight is 0 in the kernel
-	// expanded is the last result of With, for the specification expandedFrom; that is nil if the members have changed since.
-	expanded     spec.Spec
-	expandedFrom *spec.Spec
+	// expanded has the last results of With since the members have changed, the newest first.
+	expanded [2]expansion // loops alternate between the written specification and the served one
 }
 
 // openMembers returns the members that the node knows, and those that a director of a cluster remembers in its data directory.
@@ -49,10 +48,19 @@ func openMembers(o *ClusterOptions, node *cluster.Node) *Members {
 func (m *Members) With(s *spec.Spec) spec.Spec {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.expandedFrom != s {
-		m.expanded, m.expandedFrom = s.ExpandClosed(m.ready, m.closed), s
+	for i := range m.expanded {
+		if m.expanded[i].from == s {
+			return m.expanded[i].result
+		}
 	}
-	return m.expanded
+	m.expanded = [2]expansion{{s, s.ExpandClosed(m.ready, m.closed)}, m.expanded[0]}
+	return m.expanded[0].result
+}
+
+// expansion is a result of [Members.With].
+type expansion struct {
+	from   *spec.Spec
+	result spec.Spec
 }
 
 // all returns the members of all pools. The result must not be modified.
@@ -116,7 +124,7 @@ func (m *Members) update() (changed bool) {
 	}) && slices.Equal(draining, m.draining) && maps.EqualFunc(closed, m.closed, slices.Equal)
 	m.ready, m.draining, m.closed = ready, draining, closed
 	if !same {
-		m.expandedFrom = nil
+		m.expanded = [2]expansion{}
 	}
 	return !same
 }

@@ -3,6 +3,7 @@ package peers
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
@@ -14,6 +15,7 @@ import (
 // Membership is a view of who belongs to the cluster. It starts from the voters in force: a file only shows who is joining or leaving.
 type Membership struct {
 	inputs  membershipInputs
+	alive   func() map[string]gossip.Director // see [Peers.Alive]
 	cluster election.ClusterID
 	inForce []string            // old and new voters of all groups; empty without lists
 	Running map[string][]string // by node: the voters in the file with which its daemon has started
@@ -76,6 +78,7 @@ func (p *Peers) deriveMembership(inputs *membershipInputs) *Membership {
 	m.Directors = slices.DeleteFunc(slices.Compact(named), func(name string) bool {
 		return name != p.o.Name && (slices.Contains(others, name) || !p.mayBeDirector(m, name))
 	})
+	m.alive = sync.OnceValue(func() map[string]gossip.Director { return p.announcementsOf(m.Directors) })
 	return m
 }
 
