@@ -24,10 +24,28 @@ func Of(i *net.Interface) ([]netip.Prefix, error) { return read(i.Index) }
 
 // On returns the addresses of the named interface; none if it does not exist or cannot be read.
 func On(name string) (list []netip.Prefix) {
-	if i, err := Interface(name); err == nil {
-		list, _ = Of(i)
+	if index := indexOf(name); index != 0 {
+		list, _ = read(index)
 	}
 	return list
+}
+
+// indexOf returns the index of [Interface], at a fraction of its cost; 0 after an error.
+func indexOf(name string) int {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0
+	}
+	defer unix.Close(fd)
+	request, err := unix.NewIfreq(name)
+	if err != nil || unix.IoctlIfreq(fd, unix.SIOCGIFINDEX, request) != nil {
+		return 0
+	}
+	index := int(request.Uint32())
+	if unix.IoctlIfreq(fd, unix.SIOCGIFNAME, request) != nil || request.Name() != name { // the latter is an alias or an alternative name
+		return 0
+	}
+	return index
 }
 
 // Interface is like [net.InterfaceByName], but does not list all interfaces.

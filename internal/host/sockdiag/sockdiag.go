@@ -2,6 +2,7 @@
 package sockdiag
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -148,8 +149,34 @@ func (c *Conn) Receiver(q Query, at netip.AddrPort, link int) (m Message, found 
 	binary.BigEndian.PutUint16(r.id[port:], at.Port())
 	binary.NativeEndian.PutUint32(r.id[offLink:], uint32(link))
 	binary.NativeEndian.PutUint64(r.id[offCookie:], math.MaxUint64) // INET_DIAG_NOCOOKIE
-	_ = c.execute(nl.SOCK_DIAG_BY_FAMILY, 0, r, func(x Message) { m, found = x, true })
-	return m, found
+	return Parse(c.lookUp(r))
+}
+
+// lookUp returns the response to a request for one socket; nil after an error. Agents call it ten times a second, so it avoids the
+// library, which clears 64 KiB for each response. The kernel queues the response before the write returns.
+func (c *Conn) lookUp(r request) []byte {
+	const offType, offSequence = 4, 8 // in struct nlmsghdr
+	c.handle.Seq++
+	order, fd := binary.NativeEndian, c.handle.Socket.GetFd()
+	var buffer [1024]byte
+	b := order.AppendUint32(buffer[:0], uint32(unix.SizeofNlMsghdr+r.Len()))
+	b = order.AppendUint16(order.AppendUint16(b, nl.SOCK_DIAG_BY_FAMILY), unix.NLM_F_REQUEST)
+	b = order.AppendUint32(order.AppendUint32(b, c.handle.Seq), 0)
+	if _, err := unix.Write(fd, append(b, r.Serialize()...)); err != nil {
+		return nil
+	}
+	for {
+		n, err := unix.Read(fd, buffer[:]) // the socket does not block
+		switch {
+		case err != nil || n < unix.SizeofNlMsghdr:
+			return nil
+		case order.Uint32(buffer[offSequence:]) != c.handle.Seq: // of a request that has timed out
+		case order.Uint16(buffer[offType:]) != nl.SOCK_DIAG_BY_FAMILY:
+			return nil
+		default:
+			return bytes.Clone(buffer[unix.SizeofNlMsghdr:n])
+		}
+	}
 }
 
 // Family returns the family of an address.
