@@ -3,7 +3,8 @@
 #
 # A standalone director with the shortcut is upgraded from the release in the directory OLD, which is 0.9.0 or later, to NEW, and downgraded
 # again. Each process is killed, as by "drover restart". One connection must survive all of that and keep using the shortcut, its counter must
-# not fall, and the release must end with the programs with which it began.
+# not fall, and the release must end with the programs with which it began. A filter that the release does not know stays until the
+# manual's step for a downgrade removes it.
 set -u
 . "$(dirname "$0")/hosts.sh"
 old=$1 new=$2 w=$(mktemp -d)
@@ -80,5 +81,11 @@ await "the release does not use the shortcut" uses_shortcut
 first=$(filters)
 replace_with "$new"
 replace_with "$old"
-await "the release had the filters $first, and now others" has_filters "$first"
+await "the release had the filters $first, and now others" has_filters "$first drover_sources"
+kill -9 "$director"
+wait "$director" 2>/dev/null
+on_director "$new/drover-director" --remove-filters >>d1.log 2>&1 || fail "the filters cannot be removed"
+start "$old"
+await "the release had the filters $first, and others after their removal" has_filters "$first"
+await "the release does not use the shortcut after the removal of the filters" uses_shortcut
 echo "ok: an upgrade and a downgrade with the shortcut, $sent packets in one connection"
