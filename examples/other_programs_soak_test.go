@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )

@@ -2,7 +2,7 @@
 # golangci.sh DIR [ARGUMENT...]: run golangci-lint. Compiling it takes minutes, so conda-forge's build is installed in DIR if micromamba
 # is available.
 set -eu
-version=2.12.2
+version=2.16.0
 prefix=$1/golangci-$version
 shift
 if [ ! -x "$prefix/bin/golangci-lint" ] && command -v micromamba >/dev/null; then

@@ -13,7 +13,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26.8-bookworm
+      image: golang:1.27.5-bookworm
       options: --init --privileged --shm-size 4g # tests leave orphans and create network namespaces, and labs keep their memory in /dev/shm
     timeout-minutes: 45
     steps:

@@ -38,7 +38,7 @@ jobs:
         target: ${{ fromJSON(needs.list.outputs.targets) }}
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26.8-bookworm
+      image: golang:1.27.5-bookworm
       options: --init --privileged --shm-size 6g # tests leave orphans and create network namespaces, and labs keep their memory in /dev/shm
     timeout-minutes: ${{ inputs.minutes }}
     steps:

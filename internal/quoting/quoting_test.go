@@ -10,7 +10,7 @@ import (
 	"testing"
 	"unicode"
 
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/drover-lb/drover/internal/conf"
 	"github.com/drover-lb/drover/internal/quoting"
