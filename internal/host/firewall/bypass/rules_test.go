@@ -169,6 +169,7 @@ func TestPaths(t *testing.T) {
 		{onHook("ip6", "postrouting", limit), web6, "a limit"},
 		{onHook("netdev", "ingress device lo", "ip daddr 10.0.0.100 tcp dport 80"+limit), web, "table netdev t has a limit"},
 		{onHook("netdev", "ingress device lo", "ip daddr 10.0.0.100"+limit), web6, ""},
+		{onHook("netdev", "egress device lo", "tcp dport 80"+limit), web, "table netdev t has a limit"},
 		{onHook("inet", "forward", limit), web, ""},
 		{onHook("ip6", "input", limit), web, ""},
 		{input(limit, "flags dormant"), web, ""},

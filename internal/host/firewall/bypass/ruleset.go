@@ -44,12 +44,9 @@ type chain struct {
 }
 
 // isOnPath reports whether packets pass a hook with direct routing, but not on the shortcut. IPVS takes them at input, and sends them
-// through output.
+// through output. A packet that tc redirects at the ingress also skips the egress hook (nf_skip_egress in net/core/dev.c).
 func isOnPath(family uint8, hook uint32) bool {
-	if family == unix.NFPROTO_NETDEV {
-		return hook == unix.NF_NETDEV_INGRESS
-	}
-	return hook != unix.NF_INET_FORWARD
+	return family == unix.NFPROTO_NETDEV || hook != unix.NF_INET_FORWARD
 }
 
 // parseMessage returns the table to which a message of nftables refers; ok is false for other families. All kinds of objects have the name
