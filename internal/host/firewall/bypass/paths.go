@@ -93,7 +93,7 @@ func (s *search) follow(c *chain) *path {
 		return p
 	}
 	s.paths[c] = &path{exits: exits{true, true}} // for a loop of jumps, which only an inconsistent listing has
-	p := &path{exits: exits{returned: true}, onlyLogs: true}
+	p := &path{exits: exits{returned: true}, onlyLogs: !c.hasBans}
 	for i := range c.rules {
 		e := c.rules[i].evaluate(s.flow, c.table.sets)
 		decides := slices.ContainsFunc(e.verdicts, func(v verdict) bool { return !s.jumpsToLogs(c, v) })

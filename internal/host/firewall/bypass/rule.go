@@ -107,8 +107,9 @@ func (e *evaluation) obstacle(decides bool) string {
 	return e.condition
 }
 
-// isBan reports whether a rule in a table of a family at most drops the flows of some clients. Adding or removing it changes no result.
-func (r *rule) isBan(family uint8) bool {
+// isBan reports whether a rule in a table of a family at most drops the flows of some clients, and whether it can match any. Only the
+// latter can change a result; see [chain].
+func (r *rule) isBan(family uint8) (ban, matches bool) {
 	for _, f := range allFlows {
 		if !applies(family, f) {
 			continue
@@ -116,10 +117,11 @@ func (r *rule) isBan(family uint8) bool {
 		e := r.evaluate(f, nil)
 		drops := e.byClient && slices.Equal(e.verdicts, []verdict{{code: nfDrop}})
 		if e.obstacle(true) != "" || (e.match != never && !drops) {
-			return false
+			return false, false
 		}
+		matches = matches || e.match != never
 	}
-	return true
+	return true, matches
 }
 
 // within reports whether a value is in one of the spans, which are sorted and disjoint.

@@ -203,6 +203,21 @@ func TestPaths(t *testing.T) {
 	})
 }
 
+// A chain that drops the packets of some clients is more than a log, so a limit on the way to that rule decides.
+func TestLimitsBeforeBans(t *testing.T) {
+	checkAll(t, []ruleCase{
+		{input("limit rate over 9/second jump a", "chain a { ip saddr != 10.0.0.0/8 drop; }"), web, "chain c of table inet t has a limit"},
+		{input("meta length > 100 jump a", "chain a { jump b; }", "chain b { iifname eth0 log drop; }"), web, perPacket},
+		{input("limit rate 9/second return\nct state new drop"), web, "a limit"},
+		{input("limit rate over 9/second jump a", "map m { type ipv4_addr : verdict; }", "chain a { ip saddr vmap @m; }"), web, "a limit"},
+		{iptables("-N flood", "-A flood -m limit --limit 9/s -j RETURN", "-A flood -i eth0 -j DROP", "-A INPUT -j flood"), web,
+			"rule 1 of chain flood"},
+
+		{input("limit rate over 9/second jump a", "chain a { icmp type echo-request drop; log; }"), web, ""},
+		{input("jump a\nlimit rate 9/second log", "chain a { ip saddr 192.0.2.1 drop; }"), web, ""},
+	})
+}
+
 func TestSets(t *testing.T) {
 	const inElements = "a limit in the elements of the set s"
 	checkAll(t, []ruleCase{

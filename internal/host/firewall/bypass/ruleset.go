@@ -15,6 +15,8 @@ import (
 type ruleset struct {
 	tables map[tableName]*table
 	bases  []*chain // on the path of the packets
+	// gainedBans is set when a notification has set hasBans of a chain, which makes earlier results stale.
+	gainedBans bool
 }
 
 type tableName struct {
@@ -41,6 +43,8 @@ type chain struct {
 	drops bool   // its policy
 	rules []rule // without bans
 	count int    // with them
+	// hasBans is set if the chain drops the flows of some clients, or did so since it was listed. A limit before it then decides.
+	hasBans bool
 }
 
 // isOnPath reports whether packets pass a hook with direct routing, but not on the shortcut. IPVS takes them at input, and sends them
@@ -135,10 +139,12 @@ func (t *table) addRule(a attributes) {
 		}
 	}
 	c.count++
-	if len(updates) > 0 || !r.isBan(t.family) {
-		r.position, t.handles[r.handle] = c.count, true
-		c.rules = append(c.rules, r)
+	if ban, matches := r.isBan(t.family); ban && len(updates) == 0 {
+		c.hasBans = c.hasBans || matches
+		return
 	}
+	r.position, t.handles[r.handle] = c.count, true
+	c.rules = append(c.rules, r)
 }
 
 func (t *table) readElements(s *set) error {
@@ -156,8 +162,8 @@ func applies(family uint8, f Flow) bool {
 	return family == f.family() || family == unix.NFPROTO_INET || family == unix.NFPROTO_NETDEV
 }
 
-// isAffectedBy reports whether the change in a notification can alter a result. Bans cannot, neither as rules nor as elements.
-func (s *ruleset) isAffectedBy(kind uint16, body []byte) bool {
+// apply reads a notification, and reports whether the rules must be listed again. Bans need no listing, neither as rules nor as elements.
+func (s *ruleset) apply(kind uint16, body []byte) (stale bool) {
 	name, a, ok := parseMessage(body)
 	command, t := kind&0xff, s.tables[name]
 	switch {
@@ -166,13 +172,26 @@ func (s *ruleset) isAffectedBy(kind uint16, body []byte) bool {
 	case t == nil:
 		return true
 	case command == unix.NFT_MSG_NEWRULE:
-		r, updates := decodeRule(a)
-		return len(updates) > 0 || t.handles[r.handle] || !r.isBan(t.family)
+		return !s.addBan(t, a)
 	case command == unix.NFT_MSG_DELRULE:
 		return t.handles[a.handle()] || a.handle() == 0
 	case command == unix.NFT_MSG_NEWSETELEM, command == unix.NFT_MSG_DELSETELEM:
 		x := t.sets[a.text(unix.NFTA_SET_ELEM_LIST_SET)]
 		return x == nil || slices.ContainsFunc(slices.Collect(a.get(unix.NFTA_SET_ELEM_LIST_ELEMENTS).items()), x.isAffectedBy)
+	}
+	return true
+}
+
+// addBan records a new rule if it is a ban, and reports whether it is one.
+func (s *ruleset) addBan(t *table, a attributes) bool {
+	r, updates := decodeRule(a)
+	ban, matches := r.isBan(t.family)
+	c := t.chains[a.text(unix.NFTA_RULE_CHAIN)]
+	if !ban || len(updates) > 0 || t.handles[r.handle] || c == nil {
+		return false
+	}
+	if matches && !c.hasBans {
+		c.hasBans, s.gainedBans = true, true
 	}
 	return true
 }

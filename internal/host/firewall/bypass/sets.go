@@ -88,8 +88,8 @@ func (s *set) add(a attributes) {
 	state, counts := elementState(a.get(unix.NFTA_SET_ELEM_EXPR), a.get(elementExpressions))
 	s.state, s.counts = cmp.Or(s.state, state), s.counts || counts
 	v, hasVerdict := a.verdict(unix.NFTA_SET_ELEM_DATA)
-	if hasVerdict && !slices.ContainsFunc(s.verdicts, func(b branch) bool { return b.verdict == v }) {
-		s.verdicts = append(s.verdicts, branch{verdict: v})
+	if hasVerdict {
+		s.addVerdict(v)
 	}
 	key := a.get(unix.NFTA_SET_ELEM_KEY, unix.NFTA_DATA_VALUE)
 	if key == nil || a.has(elementKeyEnd) { // the catch-all element, or ranges in a concatenation
@@ -100,8 +100,17 @@ func (s *set) add(a attributes) {
 	}
 }
 
+func (s *set) addVerdict(v verdict) {
+	if !slices.ContainsFunc(s.verdicts, func(b branch) bool { return b.verdict == v }) {
+		s.verdicts = append(s.verdicts, branch{verdict: v})
+	}
+}
+
 // finish derives the keys from the elements.
 func (s *set) finish() {
+	if s.isVmap && !s.known { // it can gain bans without a listing
+		s.addVerdict(verdict{code: nfDrop})
+	}
 	slices.SortFunc(s.elements, func(a, b element) int {
 		if a.key == b.key && a.ends != b.ends { // an interval ends where the next one begins
 			return map[bool]int{true: -1, false: 1}[a.ends]

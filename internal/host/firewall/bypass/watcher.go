@@ -46,7 +46,11 @@ func (w *Watcher) Update() (changed bool) {
 	rules, unknown, ip4, ip6 := w.rules, w.unknown, w.legacy4, w.legacy6
 	w.legacy4, w.legacy6 = legacy4.obstacle(), legacy6.obstacle()
 	w.updateRules()
-	if rules != w.rules || unknown != w.unknown { //nolint:errorlint // only a new error is a change
+	gainedBans := w.rules != nil && w.rules.gainedBans
+	if gainedBans {
+		w.rules.gainedBans = false
+	}
+	if gainedBans || rules != w.rules || unknown != w.unknown { //nolint:errorlint // only a new error is a change
 		w.results = make(map[Flow]string)
 		return true
 	}
@@ -74,7 +78,7 @@ func (w *Watcher) updateRules() {
 func (w *Watcher) drain(rules *ruleset) (stale bool) {
 	complete := w.changes.Drain(func(kind uint16, body []byte) {
 		w.banned = true
-		stale = stale || (rules != nil && rules.isAffectedBy(kind, body))
+		stale = stale || (rules != nil && rules.apply(kind, body))
 	})
 	return rules != nil && (stale || !complete)
 }

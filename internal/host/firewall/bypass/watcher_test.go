@@ -14,6 +14,7 @@ func TestBansCauseNoListing(t *testing.T) {
 	h.run(input("ip saddr @banned reject\nip saddr vmap @verdicts", "set banned { type ipv4_addr; counter; }",
 		"map verdicts { type ipv4_addr : verdict; }") + iptables("-N jail", "-A jail -j RETURN", "-A INPUT -j jail"))
 	h.update()
+	listed := h.listed
 	for _, ban := range []string{
 		"",
 		"nft add element inet t banned { 192.0.2.1 }",
@@ -25,9 +26,13 @@ func TestBansCauseNoListing(t *testing.T) {
 		"nft add table bridge other",
 	} {
 		h.run(ban)
-		if h.update() || h.Obstacle(web) != "" {
+		if h.update(); h.listed != listed || h.Obstacle(web) != "" {
 			t.Errorf("%q has caused a listing, or an obstacle: %s", ban, h.Obstacle(web))
 		}
+	}
+	h.run(iptables("-I jail 1 -s 192.0.2.2 -j REJECT"))
+	if h.update() {
+		t.Error("a chain's second ban has discarded the results")
 	}
 }
 
@@ -37,6 +42,7 @@ func TestChangesApplyWithTheNextUpdate(t *testing.T) {
 		{input(""), "nft add rule inet t c ip saddr 192.0.2.1" + limit},
 		{input(""), "nft add rule inet t c ip saddr 192.0.2.1 meta length 99 drop"},
 		{input("", "chain l {"+limit+"; }"), "nft add rule inet t c ip saddr 192.0.2.1 jump l"},
+		{input("limit rate over 9/second jump a", "chain a { }"), "nft add rule inet t a ip saddr 192.0.2.1 drop"},
 		{input("tcp dport 80 accept\n" + limit), "nft delete rule inet t c handle 2"},
 		{input("tcp dport 80 drop\n" + limit), "nft delete rule inet t c handle 2"},
 		{input("tcp dport 80 accept\n" + limit), "nft replace rule inet t c handle 2 ip saddr 192.0.2.1 drop"},
