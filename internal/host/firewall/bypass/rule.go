@@ -53,7 +53,7 @@ type evaluation struct {
 	byClient bool
 
 	// The following describe the first part of the rule that needs each packet, by what is lost with a sample.
-	condition string // the rule's result, unless a later condition never matches
+	condition string // the rule's result
 	limit     string // this rule's results, also for other packets
 	state     string // anything
 
@@ -65,7 +65,6 @@ func (r *rule) evaluate(f Flow, sets map[string]*set) evaluation {
 	for _, s := range r.steps {
 		s(&e)
 		if e.match == never {
-			e.condition = ""
 			break
 		}
 	}
@@ -99,7 +98,7 @@ func (e *evaluation) obstacle(decides bool) string {
 		return ""
 	case e.limit != "":
 		return e.limit
-	case e.match == never:
+	case e.match == never && !e.acts && len(e.verdicts) == 0: // otherwise the rule has had an effect before that condition
 		return ""
 	case idle && e.counts:
 		return "only a counter"

@@ -83,6 +83,8 @@ func TestOrderWithinARule(t *testing.T) {
 		{input("limit rate over 9/second tcp flags syn drop"), web, "a limit"},
 		{input("quota over 3 kbytes udp dport 53 drop"), web, "a quota"},
 		{input("meta length > 100 tcp dport 22 drop"), web, ""},
+		{input("meta length > 100 meta mark set 1 tcp dport 22 drop"), web, perPacket},
+		{input("meta length > 100 tcp dport vmap { 22 : continue, 80 : drop } tcp flags syn"), web, perPacket},
 		{input("counter tcp dport 22 accept"), web, ""},
 		{iptables("-A INPUT -p tcp -m limit --limit 9/s -m tcp --dport 22 -j ACCEPT"), web, "a limit"},
 		{iptables("-A INPUT -p tcp --dport 22 -m limit --limit 9/s -j ACCEPT"), web, ""},
