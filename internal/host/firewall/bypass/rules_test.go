@@ -252,7 +252,9 @@ func TestIPTables(t *testing.T) {
 		{iptables("-A INPUT -p tcp --dport 80 -m conntrack --ctstate NEW -m recent --set"), web, "the match recent"},
 		{iptables("-A INPUT -p tcp --tcp-flags URG URG -j DROP"), web, perPacket},
 		{iptables("-A INPUT -p tcp --tcp-option 8 -j DROP"), web, perPacket},
+		{iptables("-A INPUT -p udp -m policy --dir in --pol none -j DROP"), quic, perPacket},
 
+		{iptables("-A INPUT -p udp -m policy --dir in --pol ipsec -m udp --dport 4789 -j ACCEPT"), quic, ""},
 		{iptables("-A INPUT -p tcp --syn" + hashlimit), web, ""},
 		{iptables("-A INPUT -p tcp ! --syn" + hashlimit), web, "hashlimit"},
 		{iptables("-A INPUT -p tcp ! --syn -j ACCEPT", "-A INPUT"+hashlimit), web, ""},

@@ -14,7 +14,7 @@ var flowMatches = []string{"addrtype", "cgroup", "connlabel", "connmark", "devgr
 	"ipv6header", "ipvs", "mark", "owner", "physdev", "pkttype", "rpfilter", "rt", "state", "tcpmss"}
 
 // packetMatches keep no state.
-var packetMatches = []string{"bpf", "connbytes", "dscp", "ecn", "hl", "length", "mac", "string", "time", "tos", "ttl", "u32"}
+var packetMatches = []string{"bpf", "connbytes", "dscp", "ecn", "hl", "length", "mac", "policy", "string", "time", "tos", "ttl", "u32"}
 
 // The sizes of the structures, up to the last field that is read.
 const tcpSize, udpSize, multiportSize, conntrackSize, setSize = 12, 9, 48, 148, 40
