@@ -77,10 +77,21 @@ func TestOperators(t *testing.T) {
 func TestLimitOfNew(t *testing.T) {
 	const established, isNew = "-m conntrack --ctstate ESTABLISHED -j ACCEPT", "-m conntrack --ctstate NEW "
 	const above = "-m hashlimit --hashlimit-above 9/sec --hashlimit-name x "
-	input := func(rules ...string) []Chain {
-		return parseIPTables("*filter\n:INPUT ACCEPT\n:other -\n-A other -m limit --limit 9/sec -j RETURN\n-A other -j DROP\n-A INPUT " +
-			strings.Join(rules, "\n-A INPUT "))
-	}
+	const chains = `*filter
+:INPUT ACCEPT
+:other -
+:logs -
+:denied -
+:allowed -
+-A other -m limit --limit 9/sec -j RETURN
+-A other -j DROP
+-A logs -m limit --limit 9/sec -j RETURN
+-A logs -j LOG
+-A denied -j logs
+-A denied -j DROP
+-A allowed -j ACCEPT
+-A INPUT `
+	input := func(rules ...string) []Chain { return parseIPTables(chains + strings.Join(rules, "\n-A INPUT ")) }
 	nftNew := nftMatch(`{"ct": {"key": "state"}}`, "in", `"new"`)
 	const over, under = `{"limit": {"rate": 9, "inv": true}}`, `{"limit": {"rate": 9}}`
 	for name, x := range map[string]struct {
@@ -88,7 +99,7 @@ func TestLimitOfNew(t *testing.T) {
 		want   int // the rule's number
 	}{
 		"a limit for new":        {input("-s 192.0.2.1 -j ACCEPT", isNew+above+"-j DROP"), 2},
-		"after established":      {input(established, "-m limit --limit 9/sec -j ACCEPT"), 2},
+		"after established":      {input(established, "-m limit --limit 9/sec -j ACCEPT", "-j DROP"), 2},
 		"in another chain":       {input(isNew + "-j other"), 1},
 		"as ufw limits":          {input(isNew+"-m recent --set --name DEFAULT --rsource", isNew+"-m recent --update --hitcount 6 -j DROP"), 1},
 		"for some clients":       {input("! -s 10.0.0.0/8 " + isNew + "-m set ! --match-set friends src " + above + "-j DROP"), 1},
@@ -102,10 +113,22 @@ func TestLimitOfNew(t *testing.T) {
 		"a list of scanners":     {input(isNew + "-m recent --update --seconds 60 --name scan -j DROP"), 0},
 		"untracked":              {append(parseIPTables(notTracked), input(isNew+above+"-j DROP")...), 0},
 		"untracked, not new":     {append(parseIPTables(notTracked), input(established, above+"-j DROP")...), 2},
+		"without an effect":      {input(isNew+"-m limit --limit 9/sec -j ACCEPT", "-p tcp -m tcp --dport 80 -j ACCEPT", "-j DROP"), 0},
+		"for closed ports":       {input("-s 10.0.0.0/8 -j ACCEPT", isNew+above+"-j DROP", "-j DROP"), 0},
+		"before a list":          {input(isNew+above+"-j DROP", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 1},
+		"before an exception":    {input(isNew+"-m limit --limit 9/sec -j ACCEPT", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 1},
+		"in a chain of logs":     {input(isNew + "-j logs"), 0},
+		"for a chain of logs":    {input(isNew+above+"-j logs", isNew+"-m limit --limit 9/sec -j logs", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 0},
+		"for a chain that drops": {input(isNew + above + "-j denied"), 1},
+		"for an accepting chain": {input(isNew+"-m limit --limit 9/sec -j allowed", "-j DROP"), 1},
+		"a jump of some clients": {input("! -s 10.0.0.0/8 " + isNew + "-j other"), 1},
+		"a goto before a drop":   {input(isNew+"-g other", "-j DROP"), 1},
+		"a jump before a drop":   {input(isNew+"-j other", "-j DROP"), 0},
 		"nft: over":              {nftInput(t, "accept", nftNew+over+", "+nftDrop), 1},
 		"nft: under":             {nftInput(t, "drop", nftNew+under+", "+nftAccept), 1},
 		"nft: under, for a drop": {nftInput(t, "drop", nftNew+under+", "+nftDrop), 0},
 		"nft: a meter":           {nftInput(t, "accept", nftNew+`{"set": {"op": "update", "stmt": [`+over+`]}}, `+nftDrop), 1},
+		"nft: a meter that bans": {nftInput(t, "accept", nftNew+`{"set": {"stmt": [`+over+`]}}, {"set": {"set": "@bans"}}, `+nftDrop), 1},
 		"nft: a list":            {nftInput(t, "accept", nftNew+`{"set": {"op": "add", "set": "@seen"}}, `+nftAccept), 0},
 		"nft: a log":             {nftInput(t, "accept", nftNew+over+`, {"log": null}`), 0},
 	} {
