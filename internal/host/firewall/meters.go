@@ -165,6 +165,12 @@ func (r *Rule) doubtsAbout(p *Packet) (doubts int, possible bool) {
 	return doubts, true
 }
 
+// matchesAtLowRate reports whether a packet certainly matches a rule with a meter, unless packets exceed its rate.
+func (r *Rule) matchesAtLowRate(p *Packet) bool {
+	doubts, _ := r.doubtsAbout(p)
+	return r.meter == matchesBelow && doubts == 1
+}
+
 // QuoteMeters adds the text of nft's rules with meters, which its JSON lacks. After an error, they have none.
 func (s *Ruleset) QuoteMeters(ctx context.Context) {
 	for range s.nftMeters {

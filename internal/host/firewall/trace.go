@@ -178,7 +178,7 @@ func evaluate(chains []Chain, c *Chain, p *Packet, depth int) action {
 				return drop
 			}
 		case leave:
-			if fits == yes {
+			if fits == yes || r.matchesAtLowRate(p) {
 				return undecided
 			}
 		case notrack:

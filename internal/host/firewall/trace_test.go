@@ -33,12 +33,14 @@ func TestFirewall(t *testing.T) {
 		return chains
 	}
 	chains := map[string][]Chain{
-		"ufw":             parseIPTables(ufw),
-		"ufw, no raw":     parseIPTables(notTracked + ufw),
-		"nft":             nftChains(nft),
-		"named set":       nftChains(namedSet),
-		"nobody":          nil,
-		"a loop of jumps": parseIPTables("*filter\n:INPUT DROP [0:0]\n:a - [0:0]\n-A INPUT -j a\n-A a -j a\n-A a -j a\n"),
+		"ufw":              parseIPTables(ufw),
+		"ufw, no raw":      parseIPTables(notTracked + ufw),
+		"nft":              nftChains(nft),
+		"named set":        nftChains(namedSet),
+		"nobody":           nil,
+		"a limit":          parseIPTables("*filter\n:INPUT ACCEPT\n:a -\n-A INPUT -j a\n-A a -m limit --limit 9/sec -j RETURN\n-A a -j DROP\n"),
+		"a friend's limit": parseIPTables("*filter\n:INPUT DROP\n-A INPUT -s 192.0.2.1 -m limit --limit 9/sec -j RETURN\n-A INPUT -j ACCEPT\n"),
+		"a loop of jumps":  parseIPTables("*filter\n:INPUT DROP [0:0]\n:a - [0:0]\n-A INPUT -j a\n-A a -j a\n-A a -j a\n"),
 	}
 	for _, x := range []struct {
 		firewall, protocol, from, to string
@@ -62,6 +64,8 @@ func TestFirewall(t *testing.T) {
 		{"nft", "udp", "10.0.1.6", "10.0.0.5", 7946, "new", true},
 		{"nft", "tcp", "fd00::6", "fd00::5", 7946, "new", true},
 		{"named set", "tcp", "10.0.0.6", "10.0.0.5", 80, "new", false}, // its members are unknown
+		{"a limit", "tcp", "", "10.0.0.100", 80, "new", false},
+		{"a friend's limit", "tcp", "", "10.0.0.100", 80, "new", false},
 		{"nobody", "tcp", "", "10.0.0.100", 80, "new", false},
 		{"a loop of jumps", "tcp", "", "10.0.0.100", 80, "new", false},
 	} {
