@@ -52,22 +52,30 @@ func (f *Facts) limitsOf(services []*spec.Service) (out []Finding) {
 	return out
 }
 
-// exemptFromLimit returns the command that leaves only the SYNs of a service to a limit. For UDP, it accepts all packets. The rules
-// of firewalld cannot match flags.
+// exemptFromLimit returns the command that leaves only the SYNs of a service to a limit. The rules of firewalld cannot match flags, and
+// UDP has none: accepting its packets would also admit the clients that later rules drop.
 func (f *Facts) exemptFromLimit(c *firewall.Chain, r *firewall.Rule, p *expected) string {
 	if strings.HasPrefix(c.Name, "filter_IN_") || strings.HasPrefix(c.Name, "IN_") { // a zone of firewalld
 		return "firewall-cmd --list-rich-rules  # replace the one with the limit by one without: " + f.page(limitsPage)
 	}
-	isTCP := p.Protocol == "tcp"
+	table, chain := quoting.Shell(c.Table), quoting.Shell(c.Name)
+	if p.Protocol != "tcp" {
+		list := fmt.Sprintf("%s -t %s -S %s", c.Tool, table, chain)
+		if c.Tool == "nft" {
+			list = fmt.Sprintf("nft -a list chain %s %s %s", c.Family, table, chain)
+		}
+		return fmt.Sprintf("%s  # exclude UDP port %s of %s from the limit: %s", list, p.portText("-"), p.To, f.page(limitsPage))
+	}
 	if c.Tool == "nft" {
-		return fmt.Sprintf("nft insert rule %s %s %s handle %d %s daddr %s %s dport %s %saccept", c.Family, quoting.Shell(c.Table),
-			quoting.Shell(c.Name), r.Number, p.Family(), p.To, p.Protocol, p.portText("-"), map[bool]string{true: "'tcp flags & syn == 0' "}[isTCP])
+		return fmt.Sprintf("nft insert rule %s %s %s handle %d %s daddr %s tcp dport %s 'tcp flags & syn == 0' accept", c.Family, table, chain,
+			r.Number, p.Family(), p.To, p.portText("-"))
 	}
-	accept := fmt.Sprintf("-d %s -p %s --dport %s %s-j ACCEPT", p.To, p.Protocol, p.portText(":"), map[bool]string{true: "! --syn "}[isTCP])
+	accept := fmt.Sprintf("-d %s -p tcp --dport %s ! --syn -j ACCEPT", p.To, p.portText(":"))
 	if prefix, isUFW := strings.CutSuffix(c.Name, "-user-input"); isUFW { // ufw rewrites that chain with each change
-		return fmt.Sprintf("%s -I %s-before-input %s  # and in /etc/ufw/before.rules: %s", c.Tool, prefix, accept, f.page(limitsPage))
+		file := "/etc/ufw/before" + strings.TrimPrefix(prefix, "ufw") + ".rules" // the chains for IPv6 begin with ufw6
+		return fmt.Sprintf("%s -I %s-before-input %s  # and in %s: %s", c.Tool, prefix, accept, file, f.page(limitsPage))
 	}
-	return fmt.Sprintf("%s -t %s -I %s %d %s", c.Tool, c.Table, quoting.Shell(c.Name), r.Number, accept)
+	return fmt.Sprintf("%s -t %s -I %s %d %s", c.Tool, table, chain, r.Number, accept)
 }
 
 // hasFlows reports whether a service has a VIP, and flows of TCP or UDP with several packets.

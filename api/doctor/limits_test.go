@@ -15,10 +15,13 @@ func TestFixesOfLimits(t *testing.T) {
 	for _, x := range []struct{ keys, rules, want string }{
 		{"port: 80", input, "iptables -t filter -I INPUT 2 -d 10.0.0.100 -p tcp --dport 80 ! --syn -j ACCEPT"},
 		{"port: [8000-8010]", input, "iptables -t filter -I INPUT 2 -d 10.0.0.100 -p tcp --dport 8000:8010 ! --syn -j ACCEPT"},
-		{"port: 443, protocol: udp", input, "iptables -t filter -I INPUT 2 -d 10.0.0.100 -p udp --dport 443 -j ACCEPT"},
+		{"port: 443, protocol: udp", input, "iptables -t filter -S INPUT  " +
+			"# exclude UDP port 443 of 10.0.0.100 from the limit: docs/networks.md#limits-on-new-connections"},
 		{"port: 53, protocol: udp, one_packet: true", input, ""},
 		{"port: 80", ufw, "iptables -I ufw-before-input -d 10.0.0.100 -p tcp --dport 80 ! --syn -j ACCEPT  " +
 			"# and in /etc/ufw/before.rules: docs/networks.md#limits-on-new-connections"},
+		{"port: 80", strings.ReplaceAll(ufw, "ufw-", "ufw6-"), "iptables -I ufw6-before-input -d 10.0.0.100 -p tcp --dport 80 ! --syn -j ACCEPT  " +
+			"# and in /etc/ufw/before6.rules: docs/networks.md#limits-on-new-connections"},
 		{"port: 80", strings.ReplaceAll(ufw, "ufw-user-input", "IN_public_allow"), "firewall-cmd --list-rich-rules  " +
 			"# replace the one with the limit by one without: docs/networks.md#limits-on-new-connections"},
 	} {
