@@ -52,7 +52,7 @@ func (c *Checker) withStored(f *spec.File) *spec.File {
 	return &whole
 }
 
-// respectsFirewall reports whether a director listens on a socket, and has a shortcut that steps aside.
+// respectsFirewall reports whether a director listens on a socket, and has no shortcut that skips the firewall's limits.
 func respectsFirewall(socket string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -61,5 +61,5 @@ func respectsFirewall(socket string) bool {
 		return false
 	}
 	st, err := api.GetCluster.Call(ctx, client)
-	return err == nil && slices.ContainsFunc(st.Shortcuts, func(s api.Shortcut) bool { return s.Node == st.Node && s.RespectsFirewall })
+	return err == nil && !slices.ContainsFunc(st.Shortcuts, func(s api.Shortcut) bool { return s.Node == st.Node && !s.RespectsFirewall })
 }
