@@ -115,7 +115,8 @@ func (r *rule) isBan(family uint8) (ban, matches bool) {
 		}
 		e := r.evaluate(f, nil)
 		drops := e.byClient && slices.Equal(e.verdicts, []verdict{{code: nfDrop}})
-		if e.obstacle(true) != "" || (e.match != never && !drops) {
+		hasEffect := e.match != never || e.acts
+		if e.obstacle(true) != "" || (hasEffect && !drops) {
 			return false, false
 		}
 		matches = matches || e.match != never

@@ -210,6 +210,7 @@ func TestLimitsBeforeBans(t *testing.T) {
 	checkAll(t, []ruleCase{
 		{input("limit rate over 9/second jump a", "chain a { ip saddr != 10.0.0.0/8 drop; }"), web, "chain c of table inet t has a limit"},
 		{input("meta length > 100 jump a", "chain a { jump b; }", "chain b { iifname eth0 log drop; }"), web, perPacket},
+		{input("limit rate over 9/second jump a", "chain a { meta mark set 1 icmp type echo-request drop; }"), web, "a limit"},
 		{input("limit rate 9/second return\nct state new drop"), web, "a limit"},
 		{input("limit rate over 9/second jump a", "map m { type ipv4_addr : verdict; }", "chain a { ip saddr vmap @m; }"), web, "a limit"},
 		{iptables("-N flood", "-A flood -m limit --limit 9/s -j RETURN", "-A flood -i eth0 -j DROP", "-A INPUT -j flood"), web,
