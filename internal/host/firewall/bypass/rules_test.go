@@ -274,7 +274,7 @@ func TestIPTables(t *testing.T) {
 	})
 }
 
-// These have the kinds of rules that the default configurations of ufw, firewalld and Docker put on the path of a service.
+// These have the kinds of rules that the default configurations of ufw, firewalld, Docker and kube-proxy put on the path of a service.
 func TestCommonFirewalls(t *testing.T) {
 	const rare = " -m limit --limit 3/min"
 	ufw := iptables("-P INPUT DROP", "-N denied", "-N foreign", "-N limited",
@@ -294,5 +294,11 @@ func TestCommonFirewalls(t *testing.T) {
 		"-t nat -A OUTPUT ! -d 127.0.0.0/8 -m addrtype --dst-type LOCAL -j containers", "-t nat -A containers -i docker0 -j RETURN",
 		"-t nat -A containers ! -i docker0 -p tcp --dport 8005 -j DNAT --to-destination 172.17.0.2:80",
 		"-t nat -A POSTROUTING -s 172.17.0.0/16 ! -o docker0 -j MASQUERADE", "-t raw -A PREROUTING -d 172.17.0.2 ! -i docker0 -j DROP")
-	checkAll(t, []ruleCase{{ufw, web, ""}, {firewalld, web, ""}, {firewalld, web6, ""}, {docker, web, ""}, {docker, many, ""}})
+	kubeProxy := iptables("-t nat -N ports", "-t nat -N pods", "-t nat -A PREROUTING -d 10.96.0.5 -p tcp --dport 80 -j pods",
+		"-t nat -A PREROUTING -m addrtype --dst-type LOCAL -j ports", "-t nat -A ports -p tcp --dport 30080 -j pods",
+		"-t nat -A pods -p tcp -m statistic --mode random --probability 0.5 -j DNAT --to-destination 10.244.0.5:80",
+		"-t nat -A POSTROUTING -m mark ! --mark 0x4000/0x4000 -j RETURN", "-t nat -A POSTROUTING -j MARK --xor-mark 0x4000",
+		"-t nat -A POSTROUTING -j MASQUERADE")
+	checkAll(t, []ruleCase{{ufw, web, ""}, {firewalld, web, ""}, {firewalld, web6, ""}, {docker, web, ""}, {docker, many, ""},
+		{kubeProxy, web, ""}})
 }
