@@ -67,8 +67,8 @@ func (f *Facts) exemptFromLimit(c *firewall.Chain, r *firewall.Rule, p *expected
 		return fmt.Sprintf("%s  # exclude UDP port %s of %s from the limit: %s", list, p.portText("-"), p.To, f.page(limitsPage))
 	}
 	if c.Tool == "nft" {
-		return fmt.Sprintf("nft insert rule %s %s %s handle %d %s daddr %s tcp dport %s 'tcp flags & syn == 0' accept", c.Family, table, chain,
-			r.Number, p.Family(), p.To, p.portText("-"))
+		return fmt.Sprintf("nft insert rule %s %s %s handle %d %s daddr %s tcp dport %s 'tcp flags & syn == 0' accept",
+			c.Family, table, chain, r.Number, p.Family(), p.To, p.portText("-"))
 	}
 	accept := fmt.Sprintf("-d %s -p tcp --dport %s ! --syn -j ACCEPT", p.To, p.portText(":"))
 	if prefix, isUFW := strings.CutSuffix(c.Name, "-user-input"); isUFW { // ufw rewrites that chain with each change

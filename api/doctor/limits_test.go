@@ -20,8 +20,8 @@ func TestFixesOfLimits(t *testing.T) {
 		{"port: 53, protocol: udp, one_packet: true", input, ""},
 		{"port: 80", ufw, "iptables -I ufw-before-input -d 10.0.0.100 -p tcp --dport 80 ! --syn -j ACCEPT  " +
 			"# and in /etc/ufw/before.rules: docs/networks.md#limits-on-new-connections"},
-		{"port: 80", strings.ReplaceAll(ufw, "ufw-", "ufw6-"), "iptables -I ufw6-before-input -d 10.0.0.100 -p tcp --dport 80 ! --syn -j ACCEPT  " +
-			"# and in /etc/ufw/before6.rules: docs/networks.md#limits-on-new-connections"},
+		{"port: 80", strings.ReplaceAll(ufw, "ufw-", "ufw6-"), "iptables -I ufw6-before-input -d 10.0.0.100 -p tcp --dport 80 " +
+			"! --syn -j ACCEPT  # and in /etc/ufw/before6.rules: docs/networks.md#limits-on-new-connections"},
 		{"port: 80", strings.ReplaceAll(ufw, "ufw-user-input", "IN_public_allow"), "firewall-cmd --list-rich-rules  " +
 			"# replace the one with the limit by one without: docs/networks.md#limits-on-new-connections"},
 	} {

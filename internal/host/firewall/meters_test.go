@@ -118,7 +118,7 @@ func TestLimitOfNew(t *testing.T) {
 		"before a list":          {input(isNew+above+"-j DROP", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 1},
 		"before an exception":    {input(isNew+"-m limit --limit 9/sec -j ACCEPT", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 1},
 		"in a chain of logs":     {input(isNew + "-j logs"), 0},
-		"for a chain of logs":    {input(isNew+above+"-j logs", isNew+"-m limit --limit 9/sec -j logs", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 0},
+		"for a chain of logs":    {input(isNew+above+"-j logs", isNew+"-m limit -j logs", "-s 10.0.0.0/8 -j ACCEPT", "-j DROP"), 0},
 		"for a chain that drops": {input(isNew + above + "-j denied"), 1},
 		"for an accepting chain": {input(isNew+"-m limit --limit 9/sec -j allowed", "-j DROP"), 1},
 		"a jump of some clients": {input("! -s 10.0.0.0/8 " + isNew + "-j other"), 1},

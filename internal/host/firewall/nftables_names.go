@@ -12,7 +12,7 @@ const maxDefinition = 16 << 10
 // definitions has the named limits and sets of nftables in the form in which a rule would contain them. nft lists them before the rules.
 type definitions map[reference]json.RawMessage
 
-// reference is the name of a limit, or that of a set with @ before it.
+// reference identifies a limit or a set. The name of a set begins with @.
 type reference struct{ family, table, name string }
 
 type namedObject struct {

@@ -38,8 +38,8 @@ func TestFirewall(t *testing.T) {
 		"nft":              nftChains(nft),
 		"named set":        nftChains(namedSet),
 		"nobody":           nil,
-		"a limit":          parseIPTables("*filter\n:INPUT ACCEPT\n:a -\n-A INPUT -j a\n-A a -m limit --limit 9/sec -j RETURN\n-A a -j DROP\n"),
-		"a friend's limit": parseIPTables("*filter\n:INPUT DROP\n-A INPUT -s 192.0.2.1 -m limit --limit 9/sec -j RETURN\n-A INPUT -j ACCEPT\n"),
+		"a limit":          parseIPTables("*filter\n:INPUT ACCEPT\n:a -\n-A INPUT -j a\n-A a -m limit -j RETURN\n-A a -j DROP\n"),
+		"a friend's limit": parseIPTables("*filter\n:INPUT DROP\n-A INPUT -s 192.0.2.1 -m limit -j RETURN\n-A INPUT -j ACCEPT\n"),
 		"a loop of jumps":  parseIPTables("*filter\n:INPUT DROP [0:0]\n:a - [0:0]\n-A INPUT -j a\n-A a -j a\n-A a -j a\n"),
 	}
 	for _, x := range []struct {
