@@ -13,13 +13,13 @@ func tooManyTokens(pos Pos, limit int) *Error {
 	return &Error{Pos: pos, Message: fmt.Sprintf("the document has more than %d values, keys and signs", limit), oversized: true}
 }
 
-// checkTokenCount rejects a text with more than limit tokens, or with several JSON objects, as in a log. It allocates nothing, whereas the
+// checkTokenCount rejects a text with more than limit tokens, or with lines of JSON objects, as in a log. It allocates nothing, whereas the
 // library's scanner returns all tokens at once, with hundreds of bytes each. In doubt it counts too few, so [scan] has the last word.
 func checkTokenCount(text []byte, limit int) error {
 	c := tokenCounter{text: text, parent: -1}
 	for c.offset < len(text) {
 		start := c.offset
-		if text[start] == '{' && c.afterObject {
+		if text[start] == '{' && start == c.lineStart && c.afterObject {
 			return &Error{Pos: posAt(text, start), Message: oneDocument, oversized: true}
 		}
 		c.next()
@@ -45,6 +45,7 @@ type tokenCounter struct {
 	flow   int  // open brackets and braces
 	plain  bool // the offset is in a value without quotes
 	name   bool // that value is an anchor, an alias or a tag, which ends at a blank
+	quoted bool // the last token is a value in quotes
 	scalar int  // column of the last value
 	parent int  // column of the last key or dash; a value continues in lines that are indented more
 
@@ -70,9 +71,9 @@ func (c *tokenCounter) next() {
 		c.inObject = c.inObject || (c.tokens == 0 && char == '{')
 		c.count()
 		c.flow++
-	case char == ']', char == '}':
+	case (char == ']' || char == '}') && c.flow > 0:
 		c.count()
-		c.flow = max(c.flow-1, 0)
+		c.flow--
 		c.afterObject = c.inObject && c.flow == 0
 	case char == ',' && c.flow > 0:
 		c.count()
@@ -83,16 +84,21 @@ func (c *tokenCounter) next() {
 
 func isBlank(char byte) bool { return char == ' ' || char == '\n' || char == '\t' }
 
+func isQuote(char byte) bool { return char == '"' || char == '\'' }
+
 func (c *tokenCounter) atBlank() bool { return c.offset == len(c.text) || isBlank(c.text[c.offset]) }
 
-// endsKey reports whether the colon before the offset is a sign. In JSON it needs no blank.
+// endsKey reports whether the colon before the offset is a sign. In braces, it needs no blank next to a value in quotes.
 func (c *tokenCounter) endsKey() bool {
-	return c.atBlank() || (c.flow > 0 && bytes.HasSuffix(c.text[:c.offset], []byte(`":`)))
+	if c.atBlank() {
+		return true
+	}
+	return c.flow > 0 && (c.quoted || isQuote(c.text[c.offset]))
 }
 
 func (c *tokenCounter) count() {
 	c.tokens++
-	c.plain, c.name, c.afterObject = false, false, false
+	c.plain, c.name, c.quoted, c.afterObject = false, false, false, false
 }
 
 // blank ends a value without quotes, unless it continues after this character.
@@ -116,8 +122,8 @@ func (c *tokenCounter) begin(char byte, column int) {
 	switch {
 	case (char == '-' || char == '?') && c.atBlank():
 		c.parent = column
-	case char == '"', char == '\'':
-		c.scalar = column
+	case isQuote(char):
+		c.scalar, c.quoted = column, true
 		c.skipQuoted(char)
 	case char == '|', char == '>':
 		c.skipBlock()

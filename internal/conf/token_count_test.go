@@ -39,7 +39,10 @@ func TestTokenCount(t *testing.T) {
 		"a: |\n  " + signs + "\n\n  " + signs + "\nb: c":            1,
 		"- a: >-\n    " + signs + "\n  b: c\n- |\n " + signs + "\n": 2,
 		"a: &x \"[b, c]\"\nd: *x\ne: !!str '[f, g]'":                2,
-		"{a:1,b:2}": 4,
+		"{a:1,b:2}":                    4,
+		`{"a" :"}{", "b" :["[c, d]"]}`: 0,
+		`{a:"}{", 'b':'}{, c'}`:        0,
+		"{a:\"b}\n{c\"}":               0,
 	} {
 		if counted, scanned, ok := countBoth(text); !ok || scanned-counted != missed {
 			t.Errorf("%q: counted %d of %d tokens, want %d fewer; valid: %v", text, counted, scanned, missed, ok)
