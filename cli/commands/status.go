@@ -9,13 +9,13 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cli/output"
 	"github.com/drover-lb/drover/cli/status"
@@ -62,7 +62,7 @@ func statusCommand() *cli.Command {
 
 // statusReport is the state of the daemon that the command is connected to, or of the daemons on a host without a director.
 type statusReport struct {
-	director *status.Director // nil if host is set
+	director *status.Director // only for people; nil if host is set
 	host     *status.Host
 	verdict  *admin.Verdict
 	fields   map[string]json.RawMessage // of the complete responses
@@ -105,49 +105,76 @@ func reportOfHost(host *status.Host) *statusReport {
 	return &statusReport{host: host, verdict: host.Verdict(), fields: make(map[string]json.RawMessage)}
 }
 
+// fetchDirector returns the report of a director, with either the values for people or the fields for programs.
 func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statusReport, err error) {
-	withFields := !forPeople(c)
-	v := &status.Director{Cluster: new(api.Cluster), Local: new(directorstatus.Status), Services: new(api.Services), Now: time.Now()}
-	r = &statusReport{director: v, fields: make(map[string]json.RawMessage)}
-	for _, part := range []struct {
-		route api.Route[json.RawMessage]
-		out   any
-	}{{api.GetCluster.Raw(), v.Cluster}, {api.GetDirectorStatus.Raw(), v.Local}, {api.GetServices.Raw(), v.Services}} {
-		if part.out == v.Services && c.String("output") == "text" {
-			v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: true, Counts: true, ActiveOnly: true})
-			if err != nil {
-				return nil, err
-			}
-			continue
-		}
-		raw, err := fetchPart(ctx, d, part.route, withFields)
-		if part.out == v.Local && v.Cluster.Mode == api.Standalone { // a standalone director reports its drains in its status
-			delete(r.fields, "drains")
-		}
-		if err == nil && withFields {
-			err = r.addFields(raw)
-		}
-		if err := cmp.Or(err, json.Unmarshal(raw, part.out)); err != nil {
-			return nil, err
-		}
+	r = &statusReport{fields: make(map[string]json.RawMessage)}
+	if forPeople(c) {
+		err = r.fetchValues(ctx, d, c.String("output") == output.AsWide)
+	} else {
+		err = r.fetchFields(ctx, d)
 	}
-	r.verdict = v.Services.Verdict
-	if r.verdict == nil {
+	if err == nil && r.verdict == nil {
 		r.verdict, err = api.GetVerdict.Call(ctx, d)
-		if err != nil {
-			return nil, err
-		}
 	}
-	v.Result = *r.verdict
+	if err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 
-// fetchPart returns a response of a director. Unless complete is set, it lacks the tables, which grow with the real servers.
-func fetchPart(ctx context.Context, d *api.Client, route api.Route[json.RawMessage], complete bool) (json.RawMessage, error) {
-	if complete || route == api.GetServices.Raw() {
-		return route.Call(ctx, d)
+// fetchValues requests what the output for people shows. Only the wide one needs all real servers.
+func (r *statusReport) fetchValues(ctx context.Context, d *api.Client, wide bool) (err error) {
+	v := &status.Director{Now: time.Now()}
+	v.Cluster, err = api.GetCluster.Call(ctx, d, api.WithoutTables)
+	if err != nil {
+		return err
 	}
-	return route.Call(ctx, d, api.WithoutTables)
+	v.Local, err = api.GetDirectorStatus.Call(ctx, d, api.WithoutTables)
+	if err != nil {
+		return err
+	}
+	v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: !wide, Counts: !wide, ActiveOnly: !wide})
+	if err != nil {
+		return err
+	}
+	r.director, r.verdict = v, v.Services.Verdict
+	return nil
+}
+
+// fetchFields requests the complete responses of a director, and does not decode their fields.
+func (r *statusReport) fetchFields(ctx context.Context, d *api.Client) error {
+	if err := r.addResponse(ctx, d, api.GetCluster.Raw()); err != nil {
+		return err
+	}
+	standalone := string(r.fields["mode"]) == strconv.Quote(api.Standalone)
+	if standalone { // it reports its drains in its status
+		delete(r.fields, "drains")
+	}
+	for _, route := range []api.Route[json.RawMessage]{api.GetDirectorStatus.Raw(), api.GetServices.Raw()} {
+		if err := r.addResponse(ctx, d, route); err != nil {
+			return err
+		}
+	}
+	if !standalone {
+		return nil
+	}
+	// A standalone director has the sinks and the sessions under separate keys.
+	for name, route := range map[string]api.Route[json.RawMessage]{"notify": api.GetSinks.Raw(), "routing": api.GetRouting.Raw()} {
+		raw, err := route.Call(ctx, d)
+		if err != nil {
+			return err
+		}
+		if len(raw) > 0 && string(raw) != "null" {
+			r.fields[name] = raw
+		}
+	}
+	return nil
+}
+
+func (r *statusReport) addResponse(ctx context.Context, d *api.Client, route api.Route[json.RawMessage]) error {
+	fields, err := api.Route[map[string]json.RawMessage](route).Call(ctx, d)
+	r.merge(fields)
+	return err
 }
 
 func forPeople(c *cli.Context) bool {
@@ -161,12 +188,16 @@ func (r *statusReport) addFields(v any) error {
 	if err := cmp.Or(err, json.Unmarshal(b, &fields)); err != nil {
 		return err
 	}
+	r.merge(fields)
+	return nil
+}
+
+func (r *statusReport) merge(fields map[string]json.RawMessage) {
 	for name, value := range fields {
 		if _, exists := r.fields[name]; !exists {
 			r.fields[name] = value
 		}
 	}
-	return nil
 }
 
 // completeFields adds what only the output for programs has.
@@ -180,16 +211,6 @@ func (r *statusReport) completeFields(ctx context.Context, d *api.Client) error 
 		}
 	case r.host != nil:
 		parts = append(parts, r.host)
-	case r.director.Cluster.Mode == api.Standalone: // it has the sinks and the sessions under separate keys
-		for name, route := range map[string]api.Route[json.RawMessage]{"notify": api.GetSinks.Raw(), "routing": api.GetRouting.Raw()} {
-			raw, err := route.Call(ctx, d)
-			if err != nil {
-				return err
-			}
-			if len(raw) > 0 && string(raw) != "null" {
-				r.fields[name] = raw
-			}
-		}
 	}
 	for _, part := range parts {
 		if err := r.addFields(part); err != nil {
@@ -215,7 +236,7 @@ func (r *statusReport) print(ctx context.Context, c *cli.Context, d *api.Client)
 		if r.host != nil {
 			return r.host.Print(w, paint, wide, time.Now())
 		}
-		r.director.Paint, r.director.Wide = paint, wide
+		r.director.Result, r.director.Paint, r.director.Wide = *r.verdict, paint, wide
 		return r.director.Print(w)
 	})
 }
