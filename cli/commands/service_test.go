@@ -64,7 +64,9 @@ func (g *registry) drain(ctx context.Context, q *admin.Drain) error {
 
 func (g *registry) Services(context.Context) (*api.Services, error) { return &g.services, nil }
 
-func (g *registry) Parse(text []byte) (*spec.File, error) { return spec.ParseSpec("", text) }
+func (g *registry) Parse(name string, text []byte) (*spec.File, error) {
+	return spec.ParseSpec(name, text)
+}
 
 func (g *registry) History(context.Context) ([]api.Entry, error) { return g.versions, nil }
 

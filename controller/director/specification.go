@@ -33,7 +33,9 @@ type Specification struct {
 func (s *Specification) InForce() (f *spec.File, unfit string) { return s.store.InForce() }
 
 // Parse returns the values of a specification, which must not be modified. [Specification.Submit] then need not parse the text again.
-func (s *Specification) Parse(text []byte) (*spec.File, error) { return s.store.Parse("", text) }
+func (s *Specification) Parse(name string, text []byte) (*spec.File, error) {
+	return s.store.Parse(name, text)
+}
 
 // NextUpdate returns a channel that is closed when [Specification.InForce] may have changed.
 func (s *Specification) NextUpdate() <-chan struct{} { return s.eligibility.watch() }

@@ -46,7 +46,7 @@ func lineageOf(t *testing.T, texts ...string) *Lineage {
 			t.Fatal(err)
 		}
 	}
-	return NewLineage(log.Acknowledge(log.Version()))
+	return NewLineage(log.Acknowledge(log.Version()), spec.ParseSpec)
 }
 
 func TestNote(t *testing.T) {
@@ -181,7 +181,7 @@ func TestUndonePeriods(t *testing.T) {
 		}
 	}
 	want := [][2]time.Time{{time.Unix(4, 0), time.Unix(6, 0)}, {time.Unix(2, 0), time.Unix(3, 0)}}
-	if got := NewLineage(log.Acknowledge(log.Version())).UndonePeriods(); !slices.Equal(got, want) {
+	if got := NewLineage(log.Acknowledge(log.Version()), spec.ParseSpec).UndonePeriods(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

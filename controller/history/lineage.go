@@ -14,13 +14,16 @@ import (
 type Lineage struct {
 	log     replica.Log
 	entries []replica.Entry // newest first; drains may be missing between two of them
+	parse   Parser
 	parsed  map[replica.Version]*spec.File
-	last    replica.Entry // parsed most recently
 }
 
+// Parser is [spec.ParseSpec], or an equivalent that reuses earlier results.
+type Parser func(name string, text []byte) (*spec.File, error)
+
 // NewLineage returns the lineage of the result of [replica.Replicator.History].
-func NewLineage(log replica.Log) *Lineage {
-	l := &Lineage{log: log, parsed: make(map[replica.Version]*spec.File)}
+func NewLineage(log replica.Log, parse Parser) *Lineage {
+	l := &Lineage{log: log, parse: parse, parsed: make(map[replica.Version]*spec.File)}
 	e, ok := log.Head()
 	for ok {
 		l.entries = append(l.entries, e)
@@ -48,15 +51,11 @@ func (l *Lineage) document(e replica.Entry) (edit.Document, error) {
 	f := l.parsed[e.Change]
 	if f == nil {
 		var err error
-		if last := l.parsed[l.last.Change]; last != nil {
-			f, err = spec.Reparse("version "+e.Change.String(), e.Content, last, l.last.Content)
-		} else {
-			f, err = spec.ParseSpec("version "+e.Change.String(), e.Content)
-		}
+		f, err = l.parse("version "+e.Change.String(), e.Content)
 		if err != nil {
 			return edit.Document{}, err
 		}
-		l.parsed[e.Change], l.last = f, e
+		l.parsed[e.Change] = f
 	}
 	return edit.Document{Text: e.Content, Spec: &f.Spec}, nil
 }

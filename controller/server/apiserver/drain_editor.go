@@ -89,4 +89,6 @@ func (e drainEditor) Services(ctx context.Context) (*api.Services, error) {
 }
 
 // Parse implements [drains.Director].
-func (e drainEditor) Parse(text []byte) (*spec.File, error) { return e.spec.Parse(text) }
+func (e drainEditor) Parse(name string, text []byte) (*spec.File, error) {
+	return e.spec.Parse(name, text)
+}

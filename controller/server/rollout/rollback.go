@@ -21,7 +21,7 @@ func (r *Rollout) Rollback(ctx context.Context, q admin.Revert) (out *admin.Chan
 
 func (r *Rollout) rollBack(ctx context.Context, q *admin.Revert) (*admin.Changed, error) {
 	log := r.o.Specification.Log()
-	plan, err := planRollback(log, q)
+	plan, err := r.planRollback(log, q)
 	if err != nil {
 		return nil, admin.WithNotMade(err)
 	}
@@ -62,8 +62,8 @@ func checkCondition(log replica.Log, plan *history.Rollback, ch *admin.Change, l
 	return nil
 }
 
-func planRollback(log replica.Log, q *admin.Revert) (plan history.Rollback, err error) {
-	lineage := history.NewLineage(log)
+func (r *Rollout) planRollback(log replica.Log, q *admin.Revert) (plan history.Rollback, err error) {
+	lineage := r.lineage(log)
 	if q.Version == "" {
 		plan, err = lineage.Latest()
 	} else {
@@ -78,6 +78,10 @@ func planRollback(log replica.Log, q *admin.Revert) (plan history.Rollback, err 
 		return plan, admin.Refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
 	return plan, nil
+}
+
+func (r *Rollout) lineage(log replica.Log) *history.Lineage {
+	return history.NewLineage(log, r.o.Specification.Parse)
 }
 
 // restorable returns the version that a request names.

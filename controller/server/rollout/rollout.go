@@ -27,7 +27,7 @@ const applyTimeout = 12 * time.Second
 // Specification is the replicated specification of a director.
 type Specification interface {
 	Written() *spec.File
-	Parse(text []byte) (*spec.File, error)
+	Parse(name string, text []byte) (*spec.File, error)
 	Log() replica.Log
 	Named(version string) string
 	Leader(ctx context.Context, wait bool) (name string, epoch uint64, err error)
@@ -121,7 +121,7 @@ func (r *Rollout) apply(ctx context.Context, ch admin.Change, targets []*target,
 
 // parse returns the values of a specification; nil if it is invalid, which the active director reports.
 func (r *Rollout) parse(content string) *spec.Spec {
-	f, err := r.o.Specification.Parse([]byte(content))
+	f, err := r.o.Specification.Parse("", []byte(content))
 	if err != nil {
 		return nil
 	}

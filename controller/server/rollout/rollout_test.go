@@ -59,7 +59,9 @@ func (m *memory) Written() *spec.File {
 	return f
 }
 
-func (m *memory) Parse(text []byte) (*spec.File, error) { return spec.ParseSpec("", text) }
+func (m *memory) Parse(name string, text []byte) (*spec.File, error) {
+	return spec.ParseSpec(name, text)
+}
 
 func (m *memory) Named(version string) string                          { return version }
 func (m *memory) Leader(context.Context, bool) (string, uint64, error) { return "d1", 1, nil }

@@ -145,7 +145,7 @@ func (r *Rollout) observeBefore(ctx context.Context, v *verification, ch *admin.
 	}
 	switch {
 	case !ch.DryRun && !old.Equal(next):
-		v.clients.observeBefore(ctx, len(v.losses) > 0, history.NewLineage(r.o.Specification.Log()).UndonePeriods())
+		v.clients.observeBefore(ctx, len(v.losses) > 0, r.lineage(r.o.Specification.Log()).UndonePeriods())
 	case len(v.losses) > 0: // the counters get the same time to show clients
 		wakeup.Sleep(ctx, samplesBefore*sampleInterval)
 	}
@@ -246,7 +246,7 @@ func (r *Rollout) verify(ctx context.Context, v *verification) admin.Verificatio
 
 // conclude returns the outcome of a verification without regressions. They may only be absent because somebody has replaced the change.
 func (r *Rollout) conclude(v *verification) admin.Verification {
-	lineage := history.NewLineage(r.o.Specification.Log())
+	lineage := r.lineage(r.o.Specification.Log())
 	out := admin.Verification{Outcome: admin.Kept, InForce: lineage.Applied().String(),
 		Text: fmt.Sprintf("version %v is verified: no new problem affected clients for %v", v.version, v.duration)}
 	list := slices.Concat(v.clients.unobserved(), v.datagrams.unobserved(), v.checks.unobserved)
@@ -354,7 +354,7 @@ func (r *Rollout) restore(ctx context.Context, v *verification, evidence []probl
 			}
 			return out
 		case errors.Is(err, history.ErrSuperseded) && out.Outcome != admin.Unverified:
-			out.Outcome, out.InForce = admin.Superseded, history.NewLineage(r.o.Specification.Log()).Applied().String()
+			out.Outcome, out.InForce = admin.Superseded, r.lineage(r.o.Specification.Log()).Applied().String()
 			out.Text = fmt.Sprintf("%s, and was not undone: %v", failed, err)
 			return out
 		case refused != nil && refused.Outcome == admin.Unknown:
@@ -387,7 +387,7 @@ func (r *Rollout) awaitRecovery(ctx context.Context, v *verification, evidence [
 // undo restores the version before a change once, and waits until the nodes run it.
 func (r *Rollout) undo(ctx context.Context, v *verification, reason string) (*admin.Changed, error) {
 	log := r.o.Specification.Log()
-	plan, err := history.NewLineage(log).Undo(v.version)
+	plan, err := r.lineage(log).Undo(v.version)
 	if err != nil {
 		return nil, err
 	}

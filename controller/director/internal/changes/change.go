@@ -192,7 +192,7 @@ func (s *Sequencer) commit(ctx context.Context, epoch uint64, q *request, d *dra
 	if err := s.store.RecordFile(ctx, epoch, true); err != nil {
 		return nil, admin.Refuse(http.StatusServiceUnavailable, "%v", err)
 	}
-	meta := q.meta(q.note(s.store.Log(), d.replaces, d.document()))
+	meta := q.meta(q.note(s.store.Log(), s.store.Parse, d.replaces, d.document()))
 	res, err := s.replicate(ctx, epoch, d, meta)
 	if err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func describeResult(res *replica.Result, out *admin.Changed) {
 
 // validate compares a change with the specification in force and the state of the cluster, and returns what it finds.
 func (s *Sequencer) validate(ctx context.Context, q *request, d *draft) (*admin.Changed, error) {
-	if err := d.checkBase(s.store.Log(), q.Change.KeepDrains && q.Rollback == ""); err != nil {
+	if err := d.checkBase(s.store.Log(), s.store.Parse, q.Change.KeepDrains && q.Rollback == ""); err != nil {
 		return nil, err
 	}
 	if err := cmp.Or(s.rejectNewKeys(q, d), s.rejectUnenforceable(q, d)); err != nil {

@@ -125,7 +125,7 @@ func (s *Sequencer) storeSource(ctx context.Context, epoch uint64, q *request, d
 		return err
 	}
 	old := edit.Document{Spec: cmp.Or(s.store.Sources().InForce()[q.Source], &spec.Spec{})}
-	meta := q.meta(q.note(replica.Log{}, old, d.document()))
+	meta := q.meta(q.note(replica.Log{}, s.store.Parse, old, d.document()))
 	res, err := s.store.Sources().Propose(ctx, l, d.proposal(epoch, meta))
 	switch {
 	case errors.Is(err, replica.ErrConflict):
