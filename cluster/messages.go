@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	maxSends   = 64   // concurrent reliable messages
+	maxSends   = 64   // concurrent reliable messages to real servers, and to other members
 	maxSenders = 4096 // senders with replay protection
 )
 
@@ -175,30 +175,48 @@ func (n *Node) stream(ctx context.Context, typ msgType, to string, addr netip.Ad
 		return err
 	}
 	e := n.envelope(typ, to, kind, payload)
-	if err := n.streamBytes(ctx, to, addr, e.encode()); err != nil {
+	release, err := n.awaitStream(ctx, to)
+	if err == nil {
+		err = n.streamBytes(ctx, to, addr, e.encode(), release)
+	}
+	if err != nil {
 		return fmt.Errorf("failed to send to %q at %s: %w", to, addr, err)
 	}
 	n.metrics.countMessage(&n.metrics.datagramsOut, e)
 	return nil
 }
 
-// streamBytes sends a "reliable user message" of memberlist. memberlist does not support contexts: if ctx ends first, the send continues in
-// the background until the deadline of its connection.
-func (n *Node) streamBytes(ctx context.Context, to string, addr netip.AddrPort, b []byte) error {
-	ml := n.ml.Load()
-	if ml == nil {
-		return ErrNotRunning
+// awaitStream waits until a stream to a member may be opened. Real servers have their own limit: many can be dead, and directors must not
+// wait for them.
+func (n *Node) awaitStream(ctx context.Context, to string) (release func(), err error) {
+	if n.ml.Load() == nil {
+		return nil, ErrNotRunning
+	}
+	limit := n.streams
+	if m, ok := n.Member(to); !ok || m.Role == RealServer {
+		limit = n.serverStreams
 	}
 	select {
-	case n.streams <- struct{}{}:
+	case limit <- struct{}{}:
+		return func() { <-limit }, nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	case <-n.running.Done():
+		return nil, ErrNotRunning
+	}
+}
+
+// streamBytes sends a "reliable user message" of memberlist. memberlist does not support contexts: if ctx ends first, the send continues in
+// the background until the deadline of its connection. It calls ended afterwards.
+func (n *Node) streamBytes(ctx context.Context, to string, addr netip.AddrPort, b []byte, ended func()) error {
+	ml := n.ml.Load()
+	if ml == nil {
+		ended()
 		return ErrNotRunning
 	}
 	sent := make(chan error, 1)
 	go func() {
-		defer func() { <-n.streams }()
+		defer ended()
 		sent <- ml.SendReliable(&memberlist.Node{Name: to, Addr: addr.Addr().AsSlice(), Port: addr.Port()}, b)
 	}()
 	select {

@@ -60,17 +60,18 @@ type Node struct {
 	running   context.Context // of Run; set before ml
 	transport *meter          // likewise
 
-	began        atomic.Pointer[time.Time] // when memberlist started its tickers
-	started      atomic.Bool
-	handlers     map[byte]*handler    // not modified after Run
-	serve        map[byte]RequestFunc // not modified after Run
-	requests     *queue[request]      // to this node
-	streams      chan struct{}        // limits concurrent SendReliable calls
-	large        chan struct{}        // capacity 1: wakes the sender of large records
-	announceWake chan struct{}        // capacity 1: wakes repeatAnnouncements
-	joins        chan netip.AddrPort  // capacity joinAtOnce: see Join
-	gossiped     *memberlist.TransmitLimitedQueue
-	pending      *pending
+	began         atomic.Pointer[time.Time] // when memberlist started its tickers
+	started       atomic.Bool
+	handlers      map[byte]*handler    // not modified after Run
+	serve         map[byte]RequestFunc // not modified after Run
+	requests      *queue[request]      // to this node
+	streams       chan struct{}        // limits concurrent reliable messages: see awaitStream
+	serverStreams chan struct{}        // likewise
+	large         chan struct{}        // capacity 1: wakes the sender of large records
+	announceWake  chan struct{}        // capacity 1: wakes repeatAnnouncements
+	joins         chan netip.AddrPort  // capacity joinAtOnce: see Join
+	gossiped      *memberlist.TransmitLimitedQueue
+	pending       *pending
 
 	onMembers, onRecords watchers
 	count                atomic.Uint64 // number of the last message
@@ -122,7 +123,8 @@ func New(opt Options) (*Node, error) {
 		opt:    opt, log: opt.Log.With("component", "cluster"), metrics: m, keys: keys, ready: make(chan struct{}), onWait: func(error) {},
 		handlers: make(map[byte]*handler), serve: make(map[byte]RequestFunc),
 		requests: newQueue(func(r request) int { return len(r.payload) }),
-		streams:  make(chan struct{}, maxSends), large: make(chan struct{}, 1), announceWake: make(chan struct{}, 1), pending: newPending(),
+		streams:  make(chan struct{}, maxSends), serverStreams: make(chan struct{}, maxSends),
+		large: make(chan struct{}, 1), announceWake: make(chan struct{}, 1), pending: newPending(),
 		members: make(map[string]*Member), gone: make(map[string]time.Time), forgotten: make(map[string]forgotten),
 		senders: make(map[string]*sender), records: newRecordSet(), dirty: make(map[string]bool), announcements: make(map[string]*announcement),
 		conflicts: make(map[netip.AddrPort]*Conflict), joins: make(chan netip.AddrPort, joinAtOnce),

@@ -294,21 +294,21 @@ func TestKeyringKeepsItsFile(t *testing.T) {
 
 func TestOptions(t *testing.T) {
 	for want, change := range map[string]func(*Options){
-		"name \"A\" must be":      func(o *Options) { o.Name = "A" },
-		"name \"\" must be":       func(o *Options) { o.Name = "" },
-		"role (0) must be 1 to 3": func(o *Options) { o.Role = 0 },
+		"name \"A\" must be":                                  func(o *Options) { o.Name = "A" },
+		"name \"\" must be":                                   func(o *Options) { o.Name = "" },
+		"role (0) must be 1 to 3":                             func(o *Options) { o.Role = 0 },
 		"label has 256 bytes, which exceeds the limit of 255": func(o *Options) { o.Label = strings.Repeat("l", 256) },
 		"meta has 401 bytes, which exceeds the limit of 400":  func(o *Options) { o.Meta = make([]byte, 401) },
 		"version has 65 bytes, which exceeds the limit of 64": func(o *Options) { o.Version = strings.Repeat("v", 65) },
-		"a key is required":                    func(o *Options) { o.Keys = nil },
-		"are mutually exclusive":               func(o *Options) { o.Insecure = true },
-		"3 keys: at most 2":                    func(o *Options) { o.Keys = make([][]byte, 3) },
-		"key of 5 bytes: must be 16, 24 or 32": func(o *Options) { o.Keys = [][]byte{make([]byte, 5)} },
-		"seed \"a/b\"":                         func(o *Options) { o.Seeds = []string{"a/b"} },
-		"port \"0\" must be 1 to 65535":        func(o *Options) { o.Seeds = []string{"a:0"} },
-		"probe interval (1ns) must be between": func(o *Options) { o.Timing.ProbeInterval = 1 },
-		"suspicion multiplier (99)":            func(o *Options) { o.Timing.SuspicionMult = 99 },
-		"advertise address is required":        func(o *Options) { o.Bind = options("a").Bind; o.Bind = (&Options{}).Bind },
+		"a key is required":                                   func(o *Options) { o.Keys = nil },
+		"are mutually exclusive":                              func(o *Options) { o.Insecure = true },
+		"3 keys: at most 2":                                   func(o *Options) { o.Keys = make([][]byte, 3) },
+		"key of 5 bytes: must be 16, 24 or 32":                func(o *Options) { o.Keys = [][]byte{make([]byte, 5)} },
+		"seed \"a/b\"":                                        func(o *Options) { o.Seeds = []string{"a/b"} },
+		"port \"0\" must be 1 to 65535":                       func(o *Options) { o.Seeds = []string{"a:0"} },
+		"probe interval (1ns) must be between":                func(o *Options) { o.Timing.ProbeInterval = 1 },
+		"suspicion multiplier (99)":                           func(o *Options) { o.Timing.SuspicionMult = 99 },
+		"advertise address is required":                       func(o *Options) { o.Bind = options("a").Bind; o.Bind = (&Options{}).Bind },
 	} {
 		o := options("a")
 		change(&o)

@@ -241,9 +241,9 @@ func (n *Node) reclaimLocked(id recordID, e entry, now time.Time) bool {
 	return n.setLocked(id.key, n.tombstone()) == nil
 }
 
-// sendLarge sends own records that do not fit into a packet to every live member, over streams. A member that misses one receives it
-// with the next full state exchange.
+// sendLarge passes the own records that do not fit into a packet to the senders of the live members, until ctx ends.
 func (n *Node) sendLarge(ctx context.Context) {
+	senders := newLargeRecords(n.ownRecordsEncoder(), n.sendRecords)
 	for {
 		select {
 		case <-ctx.Done():
@@ -251,33 +251,38 @@ func (n *Node) sendLarge(ctx context.Context) {
 		case <-n.large:
 		}
 		n.mu.Lock()
-		var ids []recordID
-		for key := range n.dirty {
-			ids = append(ids, recordID{n.opt.Name, key})
-		}
-		clear(n.dirty)
-		msg := n.encodeRecordsLocked(ids)
-		to := make(map[string]netip.AddrPort)
-		for _, m := range n.members {
-			if m.State == Alive && m.Name != n.opt.Name {
-				to[m.Name] = m.Address
-			}
-		}
+		keys := n.dirty
+		n.dirty = make(map[string]bool)
 		n.mu.Unlock()
-		gate := make(chan struct{}, joinAtOnce)
-		for name, addr := range to {
-			gate <- struct{}{}
-			go func() {
-				defer func() { <-gate }()
-				if err := n.streamBytes(ctx, name, addr, msg); err != nil {
-					n.log.Debug("failed to send records", "to", name, "err", err)
-					return
-				}
-				n.metrics.messages.WithLabelValues("out", msgRecords.String(), "").Inc()
-			}()
-		}
-		for range cap(gate) {
-			gate <- struct{}{}
-		}
+		senders.add(ctx, keys, slices.DeleteFunc(n.Members(), func(m Member) bool { return m.State != Alive || m.Name == n.opt.Name }))
 	}
+}
+
+// ownRecordsEncoder returns a function that encodes own records. Most members need the same message, so it reuses the last one.
+func (n *Node) ownRecordsEncoder() func(keys []string) []byte {
+	var last struct { // guarded by n.mu
+		keys    []string
+		changes uint64
+		msg     []byte
+	}
+	return func(keys []string) []byte {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if last.changes != n.records.changes || !slices.Equal(last.keys, keys) {
+			var ids []recordID
+			for _, key := range keys {
+				ids = append(ids, recordID{n.opt.Name, key})
+			}
+			last.keys, last.changes, last.msg = keys, n.records.changes, n.encodeRecordsLocked(ids)
+		}
+		return last.msg
+	}
+}
+
+func (n *Node) sendRecords(ctx context.Context, to string, addr netip.AddrPort, msg []byte) {
+	if err := n.streamBytes(ctx, to, addr, msg, func() {}); err != nil {
+		n.log.Debug("failed to send records", "to", to, "err", err)
+		return
+	}
+	n.metrics.messages.WithLabelValues("out", msgRecords.String(), "").Inc()
 }
