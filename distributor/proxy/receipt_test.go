@@ -147,6 +147,21 @@ func openStream(t *testing.T, at string) io.Reader {
 	return res.Body
 }
 
+func TestRunningResponseOutlastsAShortConnectTimeout(t *testing.T) {
+	t.Parallel()
+	port, _, vanish := vanishingServer(t, false)
+	_, at := oneLoop(t, "", localPool("a", port, ", connect_timeout: 500ms, protocol: h2c"), "{pool: a}")
+	stream := openStream(t, at)
+	restore := vanish()
+	post := sendRaw(t, at, "POST / HTTP/1.0\r\nContent-Length: 1\r\n\r\nx")
+	time.Sleep(5 * time.Second) // the outage, of ten connect timeouts
+	restore()
+	got := outcomeOn(post)
+	if rest, err := io.ReadAll(stream); got != "200 1" || string(rest) != "0" {
+		t.Errorf("the POST got %q, and the stream %q, %v", got, rest, err)
+	}
+}
+
 // A stream would keep the connection open, and the kernel would deliver the POST after its client has got the error.
 func TestAbandonedPostResetsTheSharedConnection(t *testing.T) {
 	t.Parallel()
