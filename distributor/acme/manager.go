@@ -48,7 +48,7 @@ const (
 	peerTimeout = 2 * time.Minute
 	// refresh is the maximum time between two checks of all certificates.
 	refresh  = time.Minute
-	maxError = 500 // bytes
+	maxError = 1200 // bytes; Let's Encrypt ends some errors with a link, after about 560
 	// keepChallenge is how long this node keeps responding to a peer's challenge that is never withdrawn.
 	keepChallenge = 2 * orderTimeout
 )
