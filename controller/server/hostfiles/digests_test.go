@@ -3,10 +3,12 @@ package hostfiles
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/conf/notifyconf"
 )
 
 func TestCompare(t *testing.T) {
@@ -35,6 +37,26 @@ func TestCompare(t *testing.T) {
 		}
 		if got := fmt.Sprint(c.compare(records, start.Add(time.Duration(i)*time.Second))); got != step.want {
 			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
+		}
+	}
+}
+
+func TestDirectorWithoutAPagerDiffers(t *testing.T) {
+	with := func(name, kind string) gossip.Digests {
+		return pagerDigests([]notifyconf.Sink{{Name: name, Events: []string{kind}}})
+	}
+	for name, c := range map[string]struct {
+		other gossip.Digests
+		want  int
+	}{
+		"another name":       {with("sms", notifyconf.Incident), 0},
+		"only other events":  {with("pager", notifyconf.Health), 1},
+		"no sink":            {pagerDigests(nil), 1},
+		"an earlier release": {nil, 0},
+	} {
+		records := maps.All(map[string]gossip.Digests{"d1": with("pager", notifyconf.Incident), "d2": c.other})
+		if got := new(comparer).compare(records, time.Now()); len(got) != c.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }

@@ -85,6 +85,7 @@ func (s *Sharer) Run(ctx context.Context) {
 		}
 		node, digests := s.o.Node, s.Sources.Digests(time.Now())
 		maps.Copy(digests, s.digests(r))
+		maps.Copy(digests, pagerDigests(s.o.Specification.Own().Notify))
 		err := errors.Join(gossip.DigestsRecord.Publish(node, digests), accessRecord.Publish(node, problems),
 			s.shareSources(ctx))
 		if err != nil && !failed {
@@ -114,6 +115,15 @@ func (s *Sharer) digests(r *access.Report) gossip.Digests {
 		return gossip.Digests{subjectAPI: {Sum: "off", Origin: "no API", Optional: true}}
 	}
 	return nil // the files have not been read yet
+}
+
+// pagerDigests only says whether a director can page: the names and recipients of its sinks may differ from those of the others.
+func pagerDigests(sinks []notifyconf.Sink) gossip.Digests {
+	const subject = "notify: whether they have a sink for incidents"
+	if i := slices.IndexFunc(sinks, func(s notifyconf.Sink) bool { return slices.Contains(s.Events, notifyconf.Incident) }); i >= 0 {
+		return gossip.Digests{subject: {Sum: "on", Origin: "sink " + sinks[i].Name}}
+	}
+	return gossip.Digests{subject: {Sum: "off", Origin: "none, so it cannot page"}}
 }
 
 func (s *Sharer) differences() []api.Difference {

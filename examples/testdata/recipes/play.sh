@@ -68,6 +68,7 @@ for n in 11 12 13; do if echo "$before" | grep -x "$(on $n cat /run/nginx.pid)";
 eventually serves $web 11 12 13
 verified
 
+on 12 tar czf - /etc/drover >$WORK/10.0.0.11/home/etc.tgz
 ip link delete m12
 for pid in $(on 12 'cat /run/*.pid') $(cat $WORK/10.0.0.12/pid); do kill -KILL "$pid"; done
 eventually serves $web 11 13
