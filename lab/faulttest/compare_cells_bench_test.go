@@ -32,6 +32,7 @@ type cell struct {
 	servers int // in its pool
 	steps   []step
 	routine bool
+	worsens bool // its last step is a larger loss than the first, which remains
 }
 
 // step is a disturbance of some servers, given by their index, or of the site.
@@ -45,6 +46,16 @@ func (c *cell) String() string { return c.name + "@" + c.site.name }
 
 func (c *cell) has(sc scope) bool {
 	return slices.ContainsFunc(c.steps, func(s step) bool { return s.scope == sc })
+}
+
+func (c *cell) uses(d *disturbance) bool {
+	return slices.ContainsFunc(c.steps, func(s step) bool { return s.disturbance == d })
+}
+
+// mustPage reports whether a step of the cell needs a page of its own.
+func (c *cell) mustPage(i int) bool {
+	lasts := c.steps[i].length == forGood || c.steps[i].length >= pagedOutage
+	return !c.routine && lasts && (i == 0 || (c.worsens && i == len(c.steps)-1))
 }
 
 // needsWholeSite reports whether other cells would be disturbed in the same run, or could be mistaken for this one by the pager.
@@ -150,6 +161,7 @@ const (
 	oneServer  = "one"
 	allServers = "all"
 	aDirector  = "director"
+	theVIP     = "vip"
 )
 
 // What becomes of the first fault of a sequence.
@@ -180,6 +192,9 @@ func (s *comparedSite) sequences(rng *rand.Rand) (cells []*cell) {
 			}
 		}
 	}
+	if s.paged {
+		cells = append(cells, s.sequence(rng, oneServer, remains, theVIP), s.sequence(rng, allServers, remains, theVIP))
+	}
 	return cells
 }
 
@@ -204,7 +219,8 @@ func (s *comparedSite) sequence(rng *rand.Rand, first, repair, second string) *c
 		b.at, steps[0].length = longFault+pause, forGood
 	}
 	name := fmt.Sprintf("sequence/%s-%s-%s/%s+%s", first, repair, second, a.name, b.name)
-	return &cell{name: name, site: s, servers: s.poolSize(), steps: append(steps, b)}
+	worsens := repair == remains && (second == allServers || second == theVIP)
+	return &cell{name: name, site: s, servers: s.poolSize(), steps: append(steps, b), worsens: worsens}
 }
 
 func pickPause(rng *rand.Rand) time.Duration {
@@ -230,6 +246,11 @@ func (s *comparedSite) pickFault(rng *rand.Rand, subject string, victim int) ste
 		choice = append(choice, containerStops)
 	}
 	switch subject {
+	case theVIP:
+		if floats(s.kind) {
+			return step{disturbance: uplinksFail, length: longFault}
+		}
+		return step{disturbance: majorityIsLost, length: longFault}
 	case aDirector:
 		return step{disturbance: pick(rng, tableRows("holder-loses-power", "holder-cut-off", "holder-hangs")), length: longFault}
 	case allServers:

@@ -3,12 +3,14 @@
 package faulttest
 
 import (
+	"os"
 	"slices"
 	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest/apptest"
 )
 
@@ -56,6 +58,22 @@ var (
 	powerFails = &disturbance{name: "server-loses-power", scope: hostScope, begin: func(s *trialSite, v *server) func() {
 		s.halt(v.host)
 		return func() { s.restorePower(v.host) }
+	}}
+)
+
+// The faults after which no director may have the VIP.
+var (
+	majorityIsLost = &disturbance{name: "majority-is-lost", scope: siteScope, begin: func(s *trialSite, _ *server) func() {
+		return s.begin(func() { s.blockCluster(s.directors()...) })
+	}}
+	// A required tracker fails on all directors.
+	uplinksFail = &disturbance{name: "uplinks-fail", scope: siteScope, begin: func(s *trialSite, _ *server) func() {
+		return s.begin(func() {
+			for _, h := range s.directors() {
+				filetest.Write(s.t, h.path("no-uplink"), "")
+				s.repairs = append(s.repairs, func() { s.must(os.Remove(h.path("no-uplink"))) })
+			}
+		})
 	}}
 )
 

@@ -7,9 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -33,8 +31,9 @@ const (
 	// alertDeadline is how long after the beginning of an outage its alert may arrive.
 	alertDeadline = time.Minute
 
-	// alertmanagerConfig notifies at once about each new alert.
-	alertmanagerConfig = `route: {receiver: pager, group_by: ["..."], group_wait: 0s, group_interval: 5s}
+	// alertmanagerConfig has short timers, and places for the labels of its groups and of its inhibit rule.
+	alertmanagerConfig = `route: {receiver: pager, group_by: %s, group_wait: 0s, group_interval: 5s}
+inhibit_rules: [{source_matchers: [severity=critical], target_matchers: [severity=warning], equal: %s}]
 receivers: [{name: pager, webhook_configs: [{url: "http://127.0.0.1:9094/", send_resolved: true}]}]
 `
 )
@@ -42,21 +41,32 @@ receivers: [{name: pager, webhook_configs: [{url: "http://127.0.0.1:9094/", send
 // manualScript matches the script for Alertmanager in a release's manual, and the sink in its comment.
 var manualScript = regexp.MustCompile("(?s)### Alertmanager\n.*?```sh\n(#!/bin/sh\n# notify: \\[([^\n]*)\\]\n.*?)```")
 
+// labelsOf returns the value that a manual gives a key of Alertmanager, or otherwise that of Alertmanager's own example.
+func labelsOf(manual []byte, key string) string {
+	if found := regexp.MustCompile(key + `: (\[.*\])`).FindSubmatch(manual); found != nil {
+		return string(found[1])
+	}
+	return "[alertname, cluster, service]"
+}
+
 // alertmanager is the real program, with a receiver that records when it would wake a person.
 type alertmanager struct {
 	c      *cluster
 	url    string
-	script string  // of the manual
+	script string // of the manual
+	config string
 	sink   mapping // for the directors
 
-	mu     sync.Mutex // guards alerts
+	mu     sync.Mutex // guards what follows
 	alerts []alert
+	inbox  regression.Inbox
 }
 
 // alert lasts from the notification that it fires to the one that it is resolved.
 type alert struct {
 	span
-	labels map[string]string
+	group    string
+	critical bool
 }
 
 // stillFiring is the end of an alert that has not been resolved.
@@ -76,16 +86,9 @@ func startAlertmanager(c *cluster, docs string) *alertmanager {
 	a.url = fmt.Sprintf("http://%s:9093", observer.Host.Interfaces[0].Addresses[0].Addr())
 	a.sink["script"], a.sink["user"] = []string{dir + "/drover-alertmanager", a.url}, "root"
 
-	receiver := &http.Server{Handler: a}
-	c.t.Cleanup(func() { _ = receiver.Close() })
-	c.must(observer.Do(func() error {
-		l, err := net.Listen("tcp4", "127.0.0.1:9094")
-		if err == nil {
-			go func() { _ = receiver.Serve(l) }()
-		}
-		return err
-	}))
-	filetest.Write(c.t, dir+"/alertmanager.yml", alertmanagerConfig)
+	serveOnObserver(c, 9094, a)
+	a.config = fmt.Sprintf(alertmanagerConfig, labelsOf(manual, "group_by"), labelsOf(manual, "equal"))
+	filetest.Write(c.t, dir+"/alertmanager.yml", a.config)
 	cmd := exec.Command("prometheus-alertmanager", "--config.file", dir+"/alertmanager.yml", "--storage.path", dir,
 		"--web.listen-address", ":9093", "--cluster.listen-address", "")
 	daemontest.Start(c.t, cmd, observer.Start)
@@ -97,23 +100,23 @@ func startAlertmanager(c *cluster, docs string) *alertmanager {
 	return a
 }
 
+// ServeHTTP behaves like PagerDuty, which has one incident for each group, and ignores what joins that later.
 func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
-	var notification struct {
-		Status                          string
-		CommonLabels, CommonAnnotations map[string]string
+	var n struct {
+		Status, GroupKey string
+		CommonLabels     map[string]string
 	}
-	err := json.NewDecoder(r.Body).Decode(&notification)
-	a.c.log.logf("pager", "%+v (error: %v)", notification, err)
+	err := json.NewDecoder(r.Body).Decode(&n)
+	a.c.log.logf("pager", "%+v (error: %v)", n, err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := a.c.log.now()
-	for i, earlier := range a.alerts {
-		if maps.Equal(earlier.labels, notification.CommonLabels) {
-			a.alerts[i].end = min(earlier.end, now)
-		}
-	}
-	if notification.Status == "firing" {
-		a.alerts = append(a.alerts, alert{span{now, stillFiring}, notification.CommonLabels})
+	a.inbox = append(a.inbox, regression.Message{At: now, Key: n.GroupKey, State: n.Status})
+	switch open := slices.IndexFunc(a.alerts, func(x alert) bool { return x.group == n.GroupKey && x.end == stillFiring }); {
+	case open < 0 && n.Status == "firing":
+		a.alerts = append(a.alerts, alert{span{now, stillFiring}, n.GroupKey, n.CommonLabels["severity"] == "critical"})
+	case open >= 0 && n.Status == "resolved":
+		a.alerts[open].end = now
 	}
 }
 
@@ -121,6 +124,7 @@ func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 func (a *alertmanager) measure(r result, w *workload, outages []span) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	r.addInboxes(regression.Alertmanager, w.losses, a.inbox)
 	r[regression.SilentOutages], r[regression.BelittledOutages], r[regression.FalseAlerts] = 0, 0, 0
 	for _, outage := range outages {
 		if outage.end-outage.begin < pagedOutage {
@@ -129,7 +133,7 @@ func (a *alertmanager) measure(r result, w *workload, outages []span) {
 		deadline := outage.begin + alertDeadline
 		announces := func(x alert) bool { return x.begin >= outage.begin && x.begin <= deadline }
 		outlasts := func(x alert) bool {
-			return x.labels["severity"] == "critical" && x.begin <= max(deadline, outage.end) && x.end >= outage.end
+			return x.critical && x.begin <= max(deadline, outage.end) && x.end >= outage.end
 		}
 		isSilent := !slices.ContainsFunc(a.alerts, announces)
 		if isSilent {

@@ -123,7 +123,12 @@ func (s *trialSite) initCluster(args ...string) (specification mapping) {
 			director := file["director"].(mapping)
 			director["socket"] = h.path("socket")
 			if s.pager != nil {
-				director["notify"] = []mapping{s.pager.sink}
+				director["notify"] = append(s.recipients.sinks(h), s.pager.sink)
+			}
+			if s.workloads[0].cell.uses(uplinksFail) {
+				cluster := file["cluster"].(mapping)
+				cluster["trackers"] = append(cluster["trackers"].([]any),
+					mapping{"name": "uplink", "user": "root", "command": []string{"/usr/bin/test", "!", "-e", h.path("no-uplink")}})
 			}
 		}
 		filetest.Write(s.t, h.path("etc/"+name), s.format(file))

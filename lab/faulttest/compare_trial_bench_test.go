@@ -22,11 +22,12 @@ const (
 // trialSite is a [comparedSite] that runs one side, with a workload for each of some cells.
 type trialSite struct {
 	*site
-	side      side
-	workloads []*workload
-	pager     *alertmanager // or nil
-	names     *nameServer   // only for a distributor
-	agenda    agenda
+	side       side
+	workloads  []*workload
+	pager      *alertmanager // or nil
+	recipients *recipients   // likewise
+	names      *nameServer   // only for a distributor
+	agenda     agenda
 
 	files   map[string]string // see runResult
 	desired string            // the specification
@@ -69,7 +70,8 @@ func (s *trialSite) startPager() {
 		fmt.Printf("compare: omitted: alerts, because the manual in %s has no script for Alertmanager\n", s.side.files)
 		return
 	}
-	s.files["drover-alertmanager"] = s.pager.script
+	s.files["drover-alertmanager"], s.files["alertmanager.yml"] = s.pager.script, s.pager.config
+	s.recipients = startRecipients(s.cluster)
 }
 
 func (s *trialSite) awaitService() {
@@ -127,8 +129,10 @@ func (s *trialSite) play(seed uint64) *runResult {
 	done := &runResult{results: map[*cell]result{}, files: s.files}
 	for i, w := range s.workloads {
 		r := running[i].wait()
-		if s.pager != nil {
+		if s.pager != nil { // the site has no other workload
+			s.repairAll(w)
 			s.pager.measure(r, w, running[i].outages())
+			s.recipients.measure(r, s.directors(), w.losses)
 		}
 		done.results[w.cell] = r
 		s.t.Logf("result: %s: %s", w.cell, r)
@@ -139,13 +143,25 @@ func (s *trialSite) play(seed uint64) *runResult {
 	return done
 }
 
+// repairAll ends the faults that have remained, and gives the recipients time to learn of that.
+func (s *trialSite) repairAll(w *workload) {
+	s.log.logf("fault", "%s: all is repaired", w.name)
+	for _, repair := range w.repairs {
+		repair()
+	}
+	time.Sleep(pagerLimit)
+}
+
 // beginEvent schedules the steps of a workload's cell, and the end of its clients.
 func (s *trialSite) beginEvent(w *workload, clients *visitors) {
 	if err := clients.checkServed(); err != nil {
 		s.t.Fatalf("%s: before its event, %v", w.cell, err)
 	}
 	w.began = s.log.now()
-	for _, st := range w.cell.steps {
+	for i, st := range w.cell.steps {
+		if w.cell.mustPage(i) {
+			w.losses = append(w.losses, w.began+st.at)
+		}
 		s.agenda.add(st.at, func() { s.beginStep(w, st) })
 	}
 	s.agenda.add(0, func() { s.agenda.add(w.cell.duration(), clients.stop) }) // after routine work that takes time
@@ -161,6 +177,7 @@ func (s *trialSite) beginStep(w *workload, st step) {
 		repairs = append(repairs, st.begin(s, w.servers[i]))
 	}
 	if st.length == forGood {
+		w.repairs = append(w.repairs, repairs...)
 		return
 	}
 	s.agenda.add(st.length, func() {

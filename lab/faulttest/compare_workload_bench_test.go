@@ -23,7 +23,9 @@ type workload struct {
 	name    string
 	port    uint16 // of the service and of its servers
 	servers []*server
-	began   time.Duration // of the event, on the timeline
+	began   time.Duration   // of the event, on the timeline
+	losses  []time.Duration // when the steps began that must page
+	repairs []func()        // of the faults that remain
 
 	mu         sync.Mutex // guards executions
 	executions map[request]int

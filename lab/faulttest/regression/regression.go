@@ -3,6 +3,7 @@ package regression
 
 import (
 	"slices"
+	"strings"
 )
 
 // Measure is something that clients or a pager get. A larger value is worse.
@@ -24,13 +25,21 @@ const (
 )
 
 // Measures lists all measures.
-var Measures = []Measure{FailedGets, FailedPosts, Broken, ErrorDelay, DownloadDelay, RepeatedGets, RepeatedPosts, WrongServer,
-	SilentOutages, BelittledOutages, FalseAlerts}
+var Measures = append([]Measure{FailedGets, FailedPosts, Broken, ErrorDelay, DownloadDelay, RepeatedGets, RepeatedPosts, WrongServer,
+	SilentOutages, BelittledOutages, FalseAlerts}, recipientMeasures()...)
+
+// kind returns a measure without its recipient.
+func (m Measure) kind() Measure {
+	kind, _, _ := strings.Cut(string(m), "/")
+	return Measure(kind)
+}
 
 // isWorse reports whether a value exceeds the previous one by more than the phase of the clients explains.
 func (m Measure) isWorse(previous, current float64) bool {
 	const tolerance = 1.2
-	switch m {
+	switch m.kind() {
+	case PageDelay: // directors evaluate their site every 2 s
+		return current > tolerance*previous+2
 	case ErrorDelay, DownloadDelay:
 		return current > tolerance*previous+1
 	case FailedGets, FailedPosts:

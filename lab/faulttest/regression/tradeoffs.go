@@ -55,7 +55,8 @@ func parseTradeOff(line string) (t TradeOff, err error) {
 	if len(versions) != 2 {
 		return t, fmt.Errorf("expected two versions, such as 0.8.0 0.9.0, but found %q", fields[0])
 	}
-	if len(limit) != 2 || !slices.Contains(Measures, Measure(limit[0])) {
+	isNamed := func(m Measure) bool { return m == Measure(limit[0]) || m.kind() == Measure(limit[0]) }
+	if len(limit) != 2 || !slices.ContainsFunc(Measures, isNamed) {
 		return t, fmt.Errorf("expected one of the measures %v and its worst value, but found %q", Measures, fields[2])
 	}
 	t = TradeOff{Pair: Pair{versions[0], versions[1]}, Measure: Measure(limit[0]), Item: fields[3], Reason: fields[4]}
@@ -73,7 +74,7 @@ func parseTradeOff(line string) (t TradeOff, err error) {
 // Accepting returns a trade-off that allows a value in a cell, or nil.
 func (list TradeOffs) Accepting(pair Pair, cell string, m Measure, value float64) *TradeOff {
 	for i, t := range list {
-		concerned := t.Pair == pair && t.Measure == m && t.Cells.MatchString(cell)
+		concerned := t.Pair == pair && (t.Measure == m || t.Measure == m.kind()) && t.Cells.MatchString(cell)
 		if concerned && value <= t.Worst {
 			return &list[i]
 		}
