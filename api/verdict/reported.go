@@ -75,6 +75,7 @@ func (s *Site) checkReported(r *report) {
 		}
 		p := x.Problem
 		p.Node, p.Severity = x.Node, s.severityOf(x)
+		p.AllClients = p.AllClients && !s.servesRequests(p.Pool, x.Node)
 		content := p
 		content.Node, content.Since = "", time.Time{}
 		if known[p.Key()] != p.Severity && !seen[content] {
@@ -82,6 +83,14 @@ func (s *Site) checkReported(r *report) {
 		}
 		seen[content] = true
 	}
+}
+
+// servesRequests reports whether a live distributor other than except completes the requests to a pool.
+func (s *Site) servesRequests(pool, except string) bool {
+	return slices.ContainsFunc(s.Cluster.Members, func(m api.Member) bool {
+		return m.Name != except && m.State == alive && m.Distributor != nil && m.Distributor.Requests[pool] > 0 &&
+			!slices.ContainsFunc(m.Distributor.PoolStates, func(p gossip.PoolState) bool { return p.Name == pool && p.Failing })
+	})
 }
 
 // kindOf returns the kind for a problem from elsewhere. It reuses one that the report has, so that the summary lists it once.

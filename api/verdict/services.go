@@ -50,7 +50,7 @@ func (s *Site) checkReach(r *report) {
 func (s *Site) checkServices(r *report) {
 	s.checkReach(r)
 	r.problems, r.kinds = append(r.problems, s.Tally.report.problems...), append(r.kinds, s.Tally.report.kinds...)
-	r.servers = maps.Clone(s.Tally.report.servers)
+	r.servers, r.merged = maps.Clone(s.Tally.report.servers), slices.Clip(s.Tally.report.merged)
 	for key, x := range r.servers {
 		x.index += len(r.problems) - len(s.Tally.report.problems)
 		r.servers[key] = x

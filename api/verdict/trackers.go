@@ -56,8 +56,9 @@ func (s *Site) checkPorts(r *report) {
 	for i := range s.Cluster.Groups {
 		g := &s.Cluster.Groups[i]
 		for _, vip := range g.VIPs {
-			if t := s.deadPort(vip); t != nil {
-				r.add(problem.PortDown, problem.Details{VIP: vip, Node: g.Active, Text: fmt.Sprintf("port %d of VIP %s serves no clients", t.Port, vip),
+			for _, t := range s.deadPorts(vip) {
+				r.add(problem.PortDown, problem.Details{VIP: vip, Port: t.Port, WholePort: true, Node: g.Active,
+					Text:  fmt.Sprintf("port %d of VIP %s serves no clients", t.Port, vip),
 					Cause: fmt.Sprintf("tracker %s fails on %s (%s), and no other director is better", t.Name, t.Director, t.Reason),
 					Fix:   fmt.Sprintf("start or restart the program that serves port %d, on any director", t.Port)})
 			}
@@ -68,15 +69,15 @@ func (s *Site) checkPorts(r *report) {
 // markDeadPorts marks the floating addresses whose program responds on no host.
 func (s *Site) markDeadPorts(vips []VIP) {
 	for i := range vips {
-		if t := s.deadPort(vips[i].Address); t != nil {
-			vips[i].Outage = fmt.Sprintf("port %d responds on no host", t.Port)
+		if dead := s.deadPorts(vips[i].Address); len(dead) > 0 {
+			vips[i].Outage = fmt.Sprintf("port %d responds on no host", dead[0].Port)
 		}
 	}
 }
 
-// deadPort returns the tracker of a port of a VIP without services that fails on its holder, unless the VIP is about to move to a
-// better director; nil if there is none.
-func (s *Site) deadPort(vip string) *admin.Tracker {
+// deadPorts returns a tracker for each port of a VIP without services that fails on its holder, unless the VIP is about to move to a
+// better director.
+func (s *Site) deadPorts(vip string) (dead []*admin.Tracker) {
 	if len(s.Cluster.Trackers) == 0 {
 		return nil
 	}
@@ -86,16 +87,19 @@ func (s *Site) deadPort(vip string) *admin.Tracker {
 	}
 	g := &s.Cluster.Groups[i]
 	ports := s.portsOf(vip, g)
-	j := slices.IndexFunc(s.Cluster.Trackers, func(t admin.Tracker) bool {
+	for j := range s.Cluster.Trackers {
+		t := &s.Cluster.Trackers[j]
 		retrying := t.State == string(gossip.TrackerStarting) && t.Reason != "" && (t.Groups == nil || slices.Contains(t.Groups, g.Name))
 		fails := retrying || (t.Fails(g.Name) && !t.Required)
-		return t.Director == g.Active && slices.Contains(ports, t.Port) && fails
-	})
-	if j < 0 || s.hasService(vip) || s.hasBetterStandby(g) {
+		isNew := slices.Contains(ports, t.Port) && !slices.ContainsFunc(dead, func(x *admin.Tracker) bool { return x.Port == t.Port })
+		if t.Director == g.Active && fails && isNew {
+			dead = append(dead, t)
+		}
+	}
+	if len(dead) == 0 || s.hasService(vip) || s.hasBetterStandby(g) {
 		return nil
 	}
-	t := s.Cluster.Trackers[j]
-	return &t
+	return dead
 }
 
 // portsOf returns the ports at which a VIP has served clients. Before the first one, that is the first local port that its holder tracks.

@@ -171,6 +171,7 @@ type report struct {
 	problems []problem.Problem
 	kinds    []*problem.Kind        // of each problem
 	servers  map[[2]string]repeated // see addOnce
+	merged   []problem.Problem      // likewise
 }
 
 // repeated is a problem that a real server can have in several services or pools.
@@ -190,6 +191,7 @@ func (r *report) addOnce(k *problem.Kind, p problem.Details) {
 	if x, known := r.servers[key]; known && p.Server != "" {
 		if first := &r.problems[x.index]; first.Service != p.Service || first.Pool != p.Pool {
 			x.more++
+			r.merged = append(r.merged, k.New(p))
 			others := "other service"
 			if p.Service == "" {
 				others = "other pool"
@@ -207,7 +209,7 @@ func (r *report) addOnce(k *problem.Kind, p problem.Details) {
 
 // verdict returns the state that follows from the most severe problems, and summarises them.
 func (r *report) verdict(counts string) admin.Verdict {
-	v := admin.Verdict{State: admin.Healthy, Counts: counts, Problems: append([]problem.Problem{}, r.problems...)}
+	v := admin.Verdict{State: admin.Healthy, Counts: counts, Problems: append([]problem.Problem{}, r.problems...), Merged: r.merged}
 	problem.Sort(v.Problems)
 	for i := range v.Problems {
 		v.Problems[i].Summary = "" // the verdict has one for all

@@ -54,6 +54,18 @@ type Incident struct {
 	Amended   bool     `json:"amended,omitempty"`   // an earlier message has opened it
 	Delivered []string `json:"delivered,omitempty"` // the sinks that have accepted the message
 	Audience  []string `json:"audience,omitempty"`  // the sinks that must receive the end
+	Repeated  bool     `json:"repeated,omitempty"`  // the message only repeats one of a director that has failed
+	// Receipts has one element for each sink and director that has tried it, also for earlier incidents with the key.
+	Receipts []Receipt `json:"receipts,omitempty"`
+}
+
+// Receipt is what one director has sent to one of its sinks. Sinks with the same name on two directors may be different recipients.
+type Receipt struct {
+	Sink     string `json:"sink"`
+	Director string `json:"by"`
+	Tried    int64  `json:"tried"`              // the latest message that has left its queue
+	Accepted int64  `json:"accepted,omitempty"` // the latest one that the sink has accepted
+	Open     bool   `json:"open,omitempty"`     // that one was no end
 }
 
 // IsOpen reports whether the incident has not ended.
@@ -61,7 +73,12 @@ func (in *Incident) IsOpen() bool { return in.Ended.IsZero() }
 
 // Watch is a problem that keeps an incident open, with all that a director needs to observe its end.
 type Watch struct {
-	ID       string           `json:"id"`
+	// ID identifies the problem for release 0.10, which distinguishes neither the ports of a VIP nor the services of a real server.
+	//
+	// Remnant of 0.10: only stored data will need it.
+	ID string `json:"id"`
+	// Finding identifies the problem; "" if an earlier release has written the watch.
+	Finding  string           `json:"finding,omitempty"`
 	Code     string           `json:"code"`
 	Severity problem.Severity `json:"severity"`
 	Subject  string           `json:"subject,omitempty"`
@@ -69,6 +86,7 @@ type Watch struct {
 	Service  string           `json:"service,omitempty"`
 	Pool     string           `json:"pool,omitempty"`
 	Server   string           `json:"server,omitempty"`
+	Port     uint16           `json:"port,omitempty"` // of VIP, if all of its clients fail
 	// Reporter is the only node that can see the problem; "" if directors do.
 	Reporter string `json:"reporter,omitempty"`
 	// Symptoms has the codes of the problems that only a served client or a returned echo disproves.

@@ -52,7 +52,24 @@ func (w *Watcher) Evaluate(samples Samples, serving map[string][]string, now tim
 		slices.SortFunc(subjects[name], func(a, b Subject) int { return cmp.Or(cmp.Compare(a.Route, b.Route), cmp.Compare(a.Server, b.Server)) })
 		out = append(out, w.problemsOf(name, subjects[name], serving[name])...)
 	}
+	for i := range out {
+		p := &out[i]
+		p.AllClients = p.Severity == problem.Critical && p.Server == "" && w.servesNobody(p.Pool, samples)
+	}
 	return out
+}
+
+// servesNobody reports whether all routes to a pool fail, and have served no request since.
+func (w *Watcher) servesNobody(pool string, configured Samples) bool {
+	for of := range configured {
+		if of.Pool != pool || of.Route == "" {
+			continue
+		}
+		if x := w.windows[of]; x == nil || x.servesSome() {
+			return false
+		}
+	}
+	return pool != ""
 }
 
 // CriticalRoutes returns the routes whose requests failed at the last evaluation because of a critical problem. That includes a pool

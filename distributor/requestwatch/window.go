@@ -130,6 +130,11 @@ func (w *window) count(served *lastServed) (newest, all tally) {
 	return newest, all
 }
 
+// servesSome reports whether a request may have succeeded after the first sample, during which the failures began.
+func (w *window) servesSome() bool {
+	return len(w.samples) < 2 || slices.ContainsFunc(w.samples[1:], func(s *sample) bool { return s.total[Served] > 0 })
+}
+
 // isWorseThan compares a real server with the rest of its pool in the same time.
 func (w *window) isWorseThan(p *pool) bool {
 	own, rest := w.recent.failures(), p.total.Minus(w.samples[0].earlier)

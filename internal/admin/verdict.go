@@ -21,6 +21,8 @@ type Verdict struct {
 	// Counts describes the size and state of the site, such as "1 of 1 VIP served, 2 of 2 services in, 4 of 4 real servers in".
 	Counts   string            `json:"counts"`
 	Problems []problem.Problem `json:"problems"` // the most severe first
+	// Merged has the failures of real servers in further services and pools, which Problems only counts.
+	Merged []problem.Problem `json:"-"`
 }
 
 // Code returns the exit status of a monitoring plugin for the verdict: 0, 1, 2, or 3 for unknown.

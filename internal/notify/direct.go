@@ -3,19 +3,30 @@ package notify
 import (
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/internal/phrase"
 )
 
-// Subscribers returns the lowest level of each sink that subscribes to a kind of events, by name.
-func (n *Notifier) Subscribers(kind string) map[string]slog.Level {
+// Subscription is how a sink takes events.
+type Subscription struct {
+	Level slog.Level // the lowest
+	Once  bool       // it wants one attempt for each event
+	// MayWork is the last sign that an attempt is worthwhile: the sink has accepted an event or a test, or got its settings.
+	MayWork time.Time
+}
+
+// Subscribers returns the sinks that subscribe to a kind of events, by name.
+func (n *Notifier) Subscribers(kind string) map[string]Subscription {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := make(map[string]slog.Level)
+	out := make(map[string]Subscription)
 	for _, q := range n.sinks {
-		if s, _ := q.settings(); slices.Contains(s.Events, kind) {
-			out[q.name] = s.Level
+		q.mu.Lock()
+		if slices.Contains(q.sink.Events, kind) {
+			out[q.name] = Subscription{Level: q.sink.Level, Once: q.sink.RetryFor == 0, MayWork: q.mayWork}
 		}
+		q.mu.Unlock()
 	}
 	return out
 }

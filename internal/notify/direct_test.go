@@ -3,8 +3,8 @@ package notify
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -24,11 +24,11 @@ func TestEventsForOneSink(t *testing.T) {
 		}}, new(fake)
 		accepted := make(chan string, 10)
 		incidents := func(s *notifyconf.Sink) { s.Events = []string{notifyconf.Incident} }
-		w := start(t, Options{Accepted: func(name string, e *Event) { accepted <- name + " " + e.Text }},
+		w := start(t, Options{Finished: func(name string, e *Event, _ Outcome) { accepted <- name + " " + e.Text }},
 			map[string]*fake{"pager": pager, "other": other, "log": new(fake)},
 			plainSink("pager", incidents), plainSink("other", incidents), plainSink("log", func(*notifyconf.Sink) {}))
 		defer w.stop()
-		if got := w.Subscribers(notifyconf.Incident); !maps.Equal(got, map[string]slog.Level{"pager": slog.LevelInfo, "other": slog.LevelInfo}) {
+		if got := slices.Sorted(maps.Keys(w.Subscribers(notifyconf.Incident))); !slices.Equal(got, []string{"other", "pager"}) {
 			t.Errorf("the subscribers are %v", got)
 		}
 		for _, text := range []string{"relayed", "kept"} {

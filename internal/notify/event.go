@@ -34,6 +34,7 @@ type Event struct {
 	State                  string // the new state of the affected object, such as up, down, active
 	Sink                   string // for kind notify: the sink in question, which does not receive the event
 	Key                    string // for kind incident: the same in all events of an incident, on every director
+	Repeated               bool   // for kind incident: another director has sent it before it failed
 	// Peak is the highest level that a resolved incident had, and is not sent. Sinks for that level also receive the end.
 	Peak slog.Level
 	// Mark is for the functions of [Options], and is not sent.
@@ -60,6 +61,9 @@ func (e *Event) fields() []field {
 		{"id", e.ID}, {"time", e.Time.UTC().Format(TimeFormat)}, {"director", e.Director}, {"cluster", e.Cluster},
 		{"kind", e.Kind}, {"level", LevelWord(e.Level)}, {"text", e.Text},
 		{"group", e.Group}, {"service", e.Service}, {"server", e.Server}, {"state", e.State}, {"sink", e.Sink}, {"key", e.Key},
+	}
+	if e.Repeated {
+		all = append(all, field{"repeated", "true"})
 	}
 	out := all[:0]
 	for _, f := range all {

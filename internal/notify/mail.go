@@ -205,7 +205,11 @@ func (m *mail) deliver(c *smtp.Client, text []byte) error {
 		return err
 	}
 	m.response = fmt.Sprintf("for %d of %d recipients", len(m.set.To)-len(errs), len(m.set.To))
-	return w.Close()
+	err = w.Close()
+	if _, replied := errors.AsType[*textproto.Error](err); err != nil && !replied {
+		return &unconfirmedError{err} // RFC 1047
+	}
+	return err
 }
 
 // permanent reports whether a retry is pointless (RFC 5321, section 4.2.1). Errors that reject this host (421, 454, 530, 535 and similar)

@@ -41,8 +41,9 @@ type Options struct {
 	Outdated func(ctx context.Context, e *Event) (outdated, known bool)
 	// Trouble is called when a sink loses events, and when it has recovered. It must not block.
 	Trouble func(level slog.Level, sink, text string)
-	// Accepted is called when a sink has accepted an event, while that is still in its queue.
-	Accepted func(sink string, e *Event)
+	// Finished is called after the last attempt of a queue for an event, while that is still in the queue. An incident is not retried
+	// after an unconfirmed attempt.
+	Finished func(sink string, e *Event, o Outcome)
 }
 
 // Notifier sends events to sinks. It is safe for concurrent use.
@@ -76,8 +77,8 @@ func New(o Options) (*Notifier, error) {
 	if o.Trouble == nil {
 		o.Trouble = func(slog.Level, string, string) {}
 	}
-	if o.Accepted == nil {
-		o.Accepted = func(string, *Event) {}
+	if o.Finished == nil {
+		o.Finished = func(string, *Event, Outcome) {}
 	}
 	n := &Notifier{opts: o, log: o.Log, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	n.sender = n.senderOf
@@ -288,8 +289,11 @@ func try(ctx context.Context, timeout time.Duration, s sender, list []*Event) er
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response after %s", timeout))
 	defer cancel()
 	err := s.send(ctx, list)
-	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx)
+	switch {
+	case err == nil, ctx.Err() == nil:
+		return err
+	case outcomeOf(err) == Unconfirmed:
+		return &unconfirmedError{context.Cause(ctx)}
 	}
-	return err
+	return context.Cause(ctx)
 }

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,26 +32,11 @@ type sender interface {
 	// most returns how many events it accepts at a time.
 	most() int
 	// send returns nil if the sink has accepted all events. The error is a [*rejectedError] if a retry is pointless, and a
-	// [*retryLaterError] if the sink has requested a pause.
+	// [*retryLaterError] if the sink has requested a pause. It is or has an [*unconfirmedError] if the events may have arrived.
 	send(ctx context.Context, list []*Event) error
 	// reply returns the text of the sink's last successful response, for the caller of send.
 	reply() string
 }
-
-// rejectedError means that the sink will never accept the events.
-type rejectedError struct{ err error }
-
-func (r *rejectedError) Error() string { return r.err.Error() }
-func (r *rejectedError) Unwrap() error { return r.err }
-
-// retryLaterError means that the sink wants a retry after some time.
-type retryLaterError struct {
-	err   error
-	after time.Duration
-}
-
-func (l *retryLaterError) Error() string { return l.err.Error() }
-func (l *retryLaterError) Unwrap() error { return l.err }
 
 // queue holds the events for a sink, and delivers them.
 type queue struct {
@@ -68,7 +54,8 @@ type queue struct {
 	reported map[slog.Level]time.Time // time of the last event about this sink, by level
 	sending  int                      // number of events at the head that are being sent
 	st       Status
-	lost     uint64 // dropped since it began to fail
+	lost     uint64    // dropped since it began to fail
+	mayWork  time.Time // see [Subscription]
 }
 
 func newQueue(s *notifyconf.Sink, n *Notifier) *queue {
@@ -80,7 +67,7 @@ func newQueue(s *notifyconf.Sink, n *Notifier) *queue {
 // set changes the settings of the sink, and retries it immediately if it has failed.
 func (q *queue) set(s *notifyconf.Sink) {
 	q.mu.Lock()
-	q.sink, q.sender = *s, q.n.sender(s)
+	q.sink, q.sender, q.mayWork = *s, q.n.sender(s), time.Now()
 	q.mu.Unlock()
 	wakeup.Signal(q.wake)
 }
@@ -204,9 +191,12 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 	defer q.dropRemaining()
 	delay := minPause
 	for retrying := false; ctx.Err() == nil; {
+		if s, _ := q.settings(); retrying {
+			q.dropOutdated(ctx, doubtLimit(&s))
+		}
 		s, send, list := q.next()
 		if len(list) == 0 {
-			delay, retrying = minPause, false
+			delay, retrying = minPause, q.failing() // a pager queues its events again
 			select {
 			case <-q.wake:
 				continue
@@ -237,11 +227,7 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 		if ctx.Err() != nil && err != nil {
 			return // cancelled, not a failure of the sink
 		}
-		for i := 0; err == nil && i < len(list); i++ {
-			q.n.opts.Accepted(q.name, list[i])
-		}
-		wait := q.sent(s, list, err)
-		if !wait {
+		if wait := q.sent(s, list, err); !wait {
 			if retrying { // the events behind it have waited too
 				q.dropOutdated(ctx, doubtLimit(&s))
 			}
@@ -261,7 +247,6 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 			return
 		}
 		retrying = true
-		q.dropOutdated(ctx, doubtLimit(&s))
 	}
 }
 
@@ -276,6 +261,7 @@ func (q *queue) failing() bool {
 func (q *queue) passedTest() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.mayWork = time.Now()
 	if len(q.list) == 0 {
 		q.st.Failing = time.Time{}
 	}
@@ -305,54 +291,37 @@ func (q *queue) pause(ctx context.Context, stop <-chan struct{}, d time.Duration
 // sent processes the result of an attempt. It returns whether to pause before the next one.
 func (q *queue) sent(s notifyconf.Sink, list []*Event, err error) (wait bool) {
 	now := time.Now()
-	var drop []*Event
-	var rejected *rejectedError
+	byFate := make(map[fate][]*Event)
+	for _, e := range list {
+		f := fateOf(e, err, s.RetryFor, now)
+		byFate[f] = append(byFate[f], e)
+		if f != retried {
+			q.n.opts.Finished(q.name, e, outcomeOf(err))
+		}
+	}
+	_, rejected := errors.AsType[*rejectedError](err)
 	q.mu.Lock()
-	rest := q.list[q.sending:]
-	q.sending = 0
-	recovered, began := false, false
-	lost := q.lost
-	switch {
-	case err == nil:
-		recovered = !q.st.Failing.IsZero() || q.lost > 0
+	q.list, q.sending = slices.Concat(byFate[retried], q.list[q.sending:]), 0
+	wasFailing, lost := !q.st.Failing.IsZero(), q.lost
+	if err == nil {
 		q.st.Sent += uint64(len(list))
-		q.st.Last, q.st.Failing, q.lost = now, time.Time{}, 0
-		q.list = rest
-	default:
-		began = q.st.Failing.IsZero()
-		if began {
-			q.st.Failing = now
-		}
+		q.st.Last, q.st.Failing, q.lost, q.mayWork = now, time.Time{}, 0, now
+	} else {
 		q.st.Failed++
+		q.st.Failing, q.responds = cmp.Or(q.st.Failing, now), rejected
 		q.st.Error, q.st.ErrorAt = phrase.Line(err.Error(), maxError), now
-		q.responds = errors.As(err, &rejected)
-		if q.responds {
-			drop, q.list = list, rest
-			break
-		}
-		wait = true
-		keep := make([]*Event, 0, len(list)+len(rest))
-		for _, e := range list {
-			if now.Sub(e.Time) >= s.RetryFor {
-				drop = append(drop, e)
-			} else {
-				keep = append(keep, e)
-			}
-		}
-		q.list = append(keep, rest...)
 	}
 	q.mu.Unlock()
-	if began && wait && len(drop) < len(list) {
-		q.n.log.Warn("failed to deliver to a sink, retrying", "sink", q.name, "error", err)
-	}
-	q.drop(drop, err)
+	q.drop(byFate[dropped], err)
 	switch {
-	case recovered && lost > 0:
+	case err != nil && !wasFailing && len(byFate[dropped]) < len(list):
+		q.n.log.Warn("failed to deliver to a sink, retrying", "sink", q.name, "error", err)
+	case err == nil && lost > 0:
 		q.reportProblem(slog.LevelWarn, fmt.Sprintf("sink %s has recovered; %d events were dropped", q.name, lost))
-	case recovered:
+	case err == nil && wasFailing:
 		q.n.log.Info("recovered: a sink accepts events", "sink", q.name)
 	}
-	return wait
+	return !rejected && len(byFate[handedBack]) < len(list)
 }
 
 // dropRemaining drops the remaining events when the queue ends.

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -14,6 +17,9 @@ import (
 
 // envPrefix is the prefix of the environment variables for programs. DROVER_DIRECTOR, which the command line reads, must not have it.
 const envPrefix = "DROVER_EVENT_"
+
+// nothingSent has the exit statuses that ask for prompt retries: curl cannot resolve a name or connect, and EX_TEMPFAIL of sysexits.h.
+var nothingSent = []int{6, 7, 75}
 
 // script runs a program for each event. Exit status 0 means that it has accepted the event.
 type script struct {
@@ -50,9 +56,12 @@ func (s *script) send(ctx context.Context, list []*Event) error {
 	}
 	if err := cmd.Wait(); err != nil {
 		if output := cmd.Words(); output != "" {
-			return fmt.Errorf("%w: %s", err, output)
+			err = fmt.Errorf("%w: %s", err, output)
 		}
-		return err
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok && slices.Contains(nothingSent, exit.ExitCode()) {
+			return err
+		}
+		return &unconfirmedError{err}
 	}
 	s.response = phrase.Line(cmd.Words(), program.MaxWords)
 	return nil

@@ -14,9 +14,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
@@ -28,6 +31,7 @@ import (
 const (
 	maxResponse  = 4 << 10          // bytes read of a response
 	maxShown     = 200              // bytes shown of a response
+	maxChatText  = 1900             // bytes; Discord rejects more than 2,000 characters
 	maxRedirects = 3                // on the same host
 	idleTimeout  = 30 * time.Second // after which an idle connection is closed
 )
@@ -104,11 +108,13 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		return err
 	}
 	e := *list[0]
-	e.Text = quoting.Chat(e.Text + " [" + e.origin() + "]") // chat services show no other field
+	e.Text = chatText(&e)
 	body, err := json.Marshal(&e)
 	if err != nil {
 		return &rejectedError{err}
 	}
+	var begun atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { begun.Store(true) }})
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.set.URL, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -137,12 +143,25 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		if errors.As(err, &u) {
 			err = u.Err // the URL may contain a secret
 		}
-		return secrets.HideInError(err, w.secrets()...)
+		if err = secrets.HideInError(err, w.secrets()...); begun.Load() {
+			return &unconfirmedError{err}
+		}
+		return err
 	}
 	defer resp.Body.Close()
 	answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	w.response = responseText(resp, []byte(secrets.HideEcho(string(answer), w.secrets()...)))
 	return checkResponse(resp, w.response)
+}
+
+// chatText returns the text of an event with its origin, because chat services show no other field.
+func chatText(e *Event) string {
+	for most := maxChatText; ; most = most * 7 / 8 { // escaping makes it longer
+		text := quoting.Chat(phrase.Clip(e.Text, most) + " [" + e.origin() + "]")
+		if len(text) <= maxChatText || most < maxChatText/8 {
+			return text
+		}
+	}
 }
 
 // secrets returns the secrets in a request, which a response may repeat.
@@ -173,17 +192,21 @@ func checkResponse(resp *http.Response, words string) error {
 		return nil
 	}
 	err := errors.New("responded " + words)
-	switch code := resp.StatusCode; {
+	switch code, pause := resp.StatusCode, retryAfter(resp.Header.Get("Retry-After"), time.Now()); {
 	case code/100 == 3:
 		return fmt.Errorf("%w: not followed, because it leads to another host or is neither 307 nor 308", err)
-	case code == http.StatusRequestTimeout, code == http.StatusTooManyRequests, code/100 != 4:
-		if d := retryAfter(resp.Header.Get("Retry-After"), time.Now()); d > 0 {
-			return &retryLaterError{err, d}
-		}
+	case code/100 == 4 && !slices.Contains(notProcessed, code):
+		return &rejectedError{&unconfirmedError{err}}
+	case pause > 0:
+		return &retryLaterError{err, pause}
+	case slices.Contains(notProcessed, code):
 		return err
 	}
-	return &rejectedError{err}
+	return &unconfirmedError{err}
 }
+
+// notProcessed has the statuses of a recipient that is busy, or of a proxy that cannot reach it.
+var notProcessed = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable}
 
 // retryAfter returns the pause in Retry-After (RFC 9110, section 10.2.3); 0 if there is none.
 func retryAfter(s string, now time.Time) time.Duration {

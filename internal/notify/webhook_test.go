@@ -218,3 +218,12 @@ func TestRetryAfter(t *testing.T) {
 		}
 	}
 }
+
+func TestTextFitsIntoAChatMessage(t *testing.T) {
+	for _, text := range []string{"short", strings.Repeat("x", MaxText), strings.Repeat("&", MaxText), strings.Repeat("ü", MaxText/2)} {
+		got := chatText(&Event{Text: text, Cluster: "lab", Director: "d1"})
+		if len(got) > maxChatText || len(got) < min(len(text), maxChatText/2) || !strings.HasSuffix(got, " [lab/d1]") {
+			t.Errorf("got %d bytes: %q", len(got), got)
+		}
+	}
+}

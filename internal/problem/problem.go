@@ -39,12 +39,15 @@ type Problem struct {
 	Service string `json:"service,omitempty"`
 	Pool    string `json:"pool,omitempty"`
 	Server  string `json:"server,omitempty"`
+	Port    uint16 `json:"port,omitempty"` // of VIP
 	// Subject distinguishes problems that agree in their code and these objects, such as the files of two certificates.
 	Subject string `json:"subject,omitempty"`
 	// Total is set if no client of VIP is served while the problem is critical.
 	Total bool `json:"total,omitempty"`
 	// AllClients is set if no client of Service or Pool is served while the problem is critical. [ServiceDown] implies that.
 	AllClients bool `json:"all_clients,omitempty"`
+	// WholePort is set if no client of Port is served while the problem is critical.
+	WholePort bool `json:"whole_port,omitempty"`
 }
 
 // Subjects that affect notifications.

@@ -68,7 +68,7 @@ func (l *ledger) evaluate(s *site, now time.Time) findings {
 }
 
 func (out *findings) add(e *endpoint, f *failures, stage handshake.Stage, p problem.Problem) {
-	p.VIP, p.Service = e.addr.Addr().String(), e.name()
+	p.VIP, p.Port, p.Service = e.addr.Addr().String(), e.addr.Port(), e.name()
 	out.problems = append(out.problems, p)
 	for _, k := range slices.SortedFunc(maps.Keys(f.servers), ipvs.DestKey.Compare) {
 		if d := e.serving[k]; d != nil && d.Forward == ipvs.Masq && stage == handshake.Connect && !f.refused(stage) {
@@ -100,7 +100,7 @@ func (s *site) endpointProblem(e *endpoint, v *votes) problem.Problem {
 	p := problem.ClientsFailing.New(problem.Details{Text: "some clients of " + e.subject() + " fail"})
 	if v.total {
 		p.Text, p.Total = "all clients of "+e.subject()+" fail", len(s.index.byVIP[e.addr.Addr()]) <= 1
-		p.AllClients = e.service != nil && !e.service.MultiPort()
+		p.AllClients, p.WholePort = e.service != nil && !e.service.MultiPort(), true
 	}
 	p.Cause, p.Fix = s.explain(e, &v.failures, v.stage,
 		fmt.Sprintf("%d of %s %s", len(v.voters), phrase.Plural(v.tried, "recent client"), symptom(v.stage)))

@@ -21,6 +21,7 @@ const recentAge = 10 * time.Second
 // Served is a service at which a client was served.
 type Served struct {
 	VIP     netip.Addr `json:"vip"`
+	Port    uint16     `json:"port,omitempty"`
 	Service string     `json:"service,omitempty"` // "" for a port without a service
 	Remote  bool       `json:"remote,omitempty"`  // the client is behind a gateway
 }
@@ -50,7 +51,7 @@ func (l *ledger) recentlyServed(vips map[netip.Addr]bool, now time.Time) (out []
 	for _, a := range slices.SortedFunc(maps.Keys(l.endpoints), netip.AddrPort.Compare) {
 		e := l.endpoints[a]
 		if vips[a.Addr()] && now.Sub(e.recency.served) <= recentAge && len(out) < maxCounted {
-			out = append(out, Served{VIP: a.Addr(), Service: e.name(), Remote: now.Sub(e.recency.servedRemote) <= recentAge})
+			out = append(out, Served{VIP: a.Addr(), Port: a.Port(), Service: e.name(), Remote: now.Sub(e.recency.servedRemote) <= recentAge})
 		}
 	}
 	return out
@@ -88,6 +89,13 @@ func (r *Recovery) HasServed(vip netip.Addr, service string, remote bool) bool {
 		matches := s.VIP == vip && (service == "" || service == s.Service)
 		return matches && (s.Remote || !remote)
 	})
+}
+
+// HasServedPort reports whether a client was just served at a port of a VIP.
+//
+// Remnant of 0.10: it names no port.
+func (r *Recovery) HasServedPort(at netip.AddrPort) bool {
+	return slices.ContainsFunc(r.Served, func(s Served) bool { return s.VIP == at.Addr() && (s.Port == at.Port() || s.Port == 0) })
 }
 
 // ReadRecovery returns the evidence in the records of the live nodes.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"strings"
@@ -51,7 +50,7 @@ func NewNotifications(f *spec.File, log *Log, spokesman Spokesman, o notify.Opti
 		t.name, _, _ = strings.Cut(host, ".")
 	}
 	o.Tell, o.Outdated, o.Trouble = t.mustSend, t.outdated, log.sinkProblem
-	o.Accepted = incident.Accepted
+	o.Finished = incident.Finished
 	var err error
 	if t.notifier, err = notify.New(o); err != nil {
 		return nil, err
@@ -83,7 +82,7 @@ func (t *Notifications) add(list ...outgoing) {
 }
 
 // IncidentSinks implements [incident.Sinks].
-func (t *Notifications) IncidentSinks() map[string]slog.Level {
+func (t *Notifications) IncidentSinks() map[string]notify.Subscription {
 	return t.notifier.Subscribers(notifyconf.Incident)
 }
 

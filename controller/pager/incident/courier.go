@@ -1,7 +1,6 @@
 package incident
 
 import (
-	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -14,66 +13,83 @@ const (
 	handoverDelay = 3 * time.Second
 	// relayDelay is how long the first standby waits for the sender to deliver a message. The others wait twice as long.
 	relayDelay = 15 * time.Second
-	// requeueDelay is how soon a message is queued again that a sink has rejected, or that was too old for a retry.
+	// requeueDelay is how soon a message is queued again that has surely not arrived.
 	requeueDelay = 30 * time.Second
 	// maxEndAge is how long an end is offered to a sink.
 	maxEndAge = 24 * time.Hour
+	// maxHeld is how long an end waits while its problem is back. It must leave time to deliver it, or its alert stays open.
+	maxHeld = maxEndAge / 2
 )
 
 // Sinks are the recipients of incidents on this director.
 type Sinks interface {
-	// IncidentSinks returns the lowest level of each sink for incidents, by name.
-	IncidentSinks() map[string]slog.Level
+	// IncidentSinks returns the sinks for incidents, by name.
+	IncidentSinks() map[string]notify.Subscription
 	// SendIncident queues an event for one sink.
 	SendIncident(sink string, e notify.Event)
 	// RetainIncidents passes the queued events of a sink to keep, and drops those for which it returns false.
 	RetainIncidents(sink string, keep func(*notify.Event) bool)
 }
 
+// schedule decides when this director may send a message.
+type schedule interface {
+	// delay returns how long it leaves the latest message of an incident to other directors.
+	delay(sink string, in *incident) time.Duration
+	// turn returns how long it waits for the directors before it.
+	turn(sink string) time.Duration
+	// holds reports whether the latest message of an incident would mislead now.
+	holds(in *incident, now time.Time) bool
+}
+
 // route is the way of the messages with one key to one sink.
 type route struct{ sink, key string }
 
-// progress is what this director has done on a route.
+// progress is what this process has done on a route.
 type progress struct {
-	message int64     // the latest
-	due     time.Time // when it is queued, unless it has been delivered or is in the queue
-	// accepted is the last message that the sink has accepted from this director, with its time.
-	accepted   incident
-	acceptedAt time.Time
+	attempts
+	acceptedAt time.Time // of any message
 }
 
-// courier delivers the messages of a ledger that a sink has not accepted from any director.
+// attempts is about the latest message of a route.
+type attempts struct {
+	message int64
+	seen    time.Time
+	queued  time.Time // when it was last queued, unless that attempt was unconfirmed
+	backoff backoff
+}
+
+// courier delivers the messages of a ledger that the sinks of this director need.
 type courier struct {
-	ledger *ledger
-	sinks  Sinks
-	routes map[route]*progress
+	ledger      *ledger
+	sinks       Sinks
+	routes      map[route]*progress
+	unconfirmed map[string]streak // by sink
 }
 
 func newCourier(l *ledger, s Sinks) *courier {
-	return &courier{ledger: l, sinks: s, routes: make(map[route]*progress)}
+	return &courier{ledger: l, sinks: s, routes: make(map[route]*progress), unconfirmed: make(map[string]streak)}
 }
 
-// deliver queues the messages that are due, and reports whether any are still undelivered. delay returns how long this director leaves
-// the messages of others to those before it.
-func (c *courier) deliver(now time.Time, delay func(sink string) time.Duration) (busy bool) {
+// deliver queues the messages that are due, and reports whether any are still undelivered.
+func (c *courier) deliver(now time.Time, when schedule) (busy bool) {
 	sinks, list := c.sinks.IncidentSinks(), c.ledger.sorted()
 	for _, name := range slices.Sorted(maps.Keys(sinks)) {
-		queued := c.dropDelivered(name)
+		sink, queued := sinks[name], c.dropDelivered(name)
 		busy = busy || len(queued) > 0
 		for _, in := range list {
-			if levels[in.Severity] < sinks[name] || !c.owes(name, in, now) {
+			hadItsAttempt := sink.Once && receiptOf(in, name, c.ledger.self).Tried >= in.Message
+			if levels[in.Severity] < sink.Level || hadItsAttempt || !c.owes(name, in, now) {
 				continue
 			}
 			busy = true
 			p := c.progress(route{name, in.Key})
 			if p.message != in.Message {
-				p.message, p.due = in.Message, now
-				if in.Author != c.ledger.self {
-					p.due = now.Add(delay(name))
-				}
+				p.attempts = attempts{message: in.Message, seen: now}
 			}
-			if !queued[in.Message] && !now.Before(p.due) {
-				c.send(name, in, now)
+			waits := queued[in.Message] || now.Sub(p.seen) < when.delay(name, in) || now.Sub(p.queued) < requeueDelay
+			if !waits && !when.holds(in, now) && p.backoff.permits(in, now, sink.MayWork, when.turn(name)) {
+				p.queued = now
+				c.sinks.SendIncident(name, eventOf(in, now))
 			}
 		}
 	}
@@ -91,28 +107,27 @@ func (c *courier) progress(r route) *progress {
 // owes reports whether a sink needs the latest message of an incident.
 func (c *courier) owes(sink string, in *incident, now time.Time) bool {
 	switch {
-	case in.Message == 0:
+	case in.Message == 0, !in.IsOpen() && now.Sub(in.Ended) > maxEndAge:
 		return false
+	case c.hasWrongState(sink, in):
+		return true
 	case slices.Contains(in.Delivered, sink):
-		return c.overtaken(sink, in)
+		return false
 	case in.IsOpen():
 		return slices.Contains(c.ledger.sinks, sink)
 	}
-	return slices.Contains(in.Audience, sink) && now.Sub(in.Ended) <= maxEndAge
+	return slices.Contains(in.Audience, sink)
 }
 
-// overtaken reports whether a sink may have accepted an outdated state from this director after the latest one from another.
-func (c *courier) overtaken(sink string, in *incident) bool {
-	p := c.routes[route{sink, in.Key}]
-	if p == nil || p.accepted.IsOpen() == in.IsOpen() {
-		return false
+// hasWrongState reports whether the last message from this director must be corrected, whatever others have delivered: it was a beginning
+// that has ended since, or an end that may have arrived after the next beginning.
+func (c *courier) hasWrongState(sink string, in *incident) bool {
+	leftOpen := receiptOf(in, sink, c.ledger.self).Open
+	if !in.IsOpen() {
+		return leftOpen
 	}
-	return p.acceptedAt.After(time.UnixMilli(in.Message))
-}
-
-func (c *courier) send(sink string, in *incident, now time.Time) {
-	c.progress(route{sink, in.Key}).due = now.Add(requeueDelay)
-	c.sinks.SendIncident(sink, eventOf(in, now))
+	p := c.routes[route{sink, in.Key}]
+	return !leftOpen && p != nil && p.acceptedAt.After(time.UnixMilli(in.Message))
 }
 
 // dropDelivered removes the events from a queue that another director has delivered or superseded, and returns the other messages.
@@ -131,13 +146,28 @@ func (c *courier) dropDelivered(sink string) (queued map[int64]bool) {
 }
 
 func (c *courier) isSettled(sink string, in *incident) bool {
-	return slices.Contains(in.Delivered, sink) && !c.overtaken(sink, in)
+	return slices.Contains(in.Delivered, sink) && !c.hasWrongState(sink, in)
 }
 
-// accepted records that a sink has accepted a message.
-func (c *courier) accepted(sink string, sent incident, now time.Time) {
-	p := c.progress(route{sink, sent.Key})
-	p.accepted, p.acceptedAt = sent, now
-	sent.Delivered, sent.Tentative = []string{sink}, false
-	c.ledger.merge(sent, now)
+// finished records that a message has left the queue of a sink.
+func (c *courier) finished(sink string, sent incident, o notify.Outcome, now time.Time) {
+	p, r := c.progress(route{sink, sent.Key}), receipt{Sink: sink, Director: c.ledger.self, Tried: sent.Message}
+	switch o {
+	case notify.Accepted:
+		p.acceptedAt, r.Accepted, r.Open = now, sent.Message, sent.IsOpen()
+		sent.Delivered, sent.Tentative = []string{sink}, false
+		c.ledger.merge(sent, now)
+	case notify.Unconfirmed:
+		ofSink := c.unconfirmed[sink]
+		ofSink.add(now, c.sinks.IncidentSinks()[sink].MayWork)
+		c.unconfirmed[sink] = ofSink
+		if p.message == sent.Message {
+			p.queued = time.Time{}
+			p.backoff.add(now, ofSink)
+		}
+	case notify.Undelivered:
+	}
+	if in := c.ledger.incidents[sent.Key]; in != nil {
+		in.Receipts = mergeReceipts(in.Receipts, []receipt{r})
+	}
 }

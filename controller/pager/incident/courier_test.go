@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,18 +23,66 @@ func TestHandoverWithEmptyQueuesSendsNothing(t *testing.T) {
 	s.run(60, down("mx1"))
 	s.expect()
 	s.run(60)
-	s.expect("d2 resolved host/mx1")
+	s.expect("d1 resolved host/mx1") // its sink may be on its own host
 }
 
-func TestFailoverRepeatsOpenIncidentsAndRecentEnds(t *testing.T) {
+func TestEndOfALostDirectorsIncident(t *testing.T) {
 	s := newSite(t)
-	s.run(60, down("mx2"))
-	s.run(600)
-	s.run(60, with(allDown, certificate)...)
-	s.run(60, allDown...)
+	s.run(60, down("mx1"))
 	s.sent, s.active, s.failed = nil, "d2", []string{"d1"}
-	s.run(20, with(allDown, s.failover("d1"))...)
-	s.expect("d2 open outage/service/web", "d2 resolved certificate/a.pem", "d2 open host/d1")
+	s.run(20)
+	s.expect("d2 resolved host/mx1")
+	s.failed = nil
+	s.restart(s.d1)
+	s.run(600)
+	s.expect("d1 resolved host/mx1")
+}
+
+func TestSenderEndsWhatAnotherDirectorCannot(t *testing.T) {
+	s := newSite(t)
+	s.run(60, down("mx1"))
+	s.sent, s.active, s.d1.cutOff = nil, "d2", true
+	s.run(40)
+	s.expect("d2 resolved host/mx1")
+	s.d1.cutOff = false
+	s.run(600)
+	s.expect("d1 resolved host/mx1")
+}
+
+func TestFailoverOnlyRepeatsOpenOutages(t *testing.T) {
+	s := newSite(t)
+	lasting := with(allDown, down("mx2"))
+	s.run(60, with(lasting, certificate)...)
+	s.run(60, lasting...)
+	s.sent, s.active, s.failed = nil, "d2", []string{"d1"}
+	s.run(600, with(lasting, s.failover("d1"))...)
+	for i, e := range s.sent {
+		if isFirst := i == 0; e.Repeated != isFirst || strings.HasPrefix(e.Text, "critical: repeated after a failover: ") != isFirst {
+			t.Errorf("got %+v", e)
+		}
+	}
+	s.expect("d2 open outage/service/web", "d2 open host/d1")
+}
+
+func TestUndeliveredOutageIsNoRepetition(t *testing.T) {
+	s := newSite(t)
+	s.d1.cutOff = true
+	s.run(10, allDown...)
+	s.active, s.failed = "d2", []string{"d1"}
+	s.run(2, with(allDown, s.failover("d1"))...)
+	s.expectText("critical: service web", "d2 open outage/service/web")
+}
+
+func TestSuccessorSendsNoEndThatIsUntrue(t *testing.T) {
+	s := newSite(t)
+	s.run(60, allDown...)
+	s.sent, s.d1.cutOff = nil, true
+	s.run(22)
+	s.active, s.failed = "d2", []string{"d1"}
+	s.run(600, allDown...)
+	s.expect("d2 open outage/service/web/2") // the pager would ignore the key that it still has
+	s.run(60)
+	s.expect("d2 resolved outage/service/web", "d2 resolved outage/service/web/2")
 }
 
 func TestNextProcessSendsWhatWasQueued(t *testing.T) {
@@ -110,7 +159,7 @@ func TestLateBeginningIsEndedAgain(t *testing.T) {
 	late := *s.d1.ledger.open()[0]
 	s.run(60)
 	s.d1.cutOff = false
-	s.d1.courier.accepted("pager", late, s.now)
+	s.d1.courier.finished("pager", late, notify.Accepted, s.now)
 	s.isolated = nil
 	s.run(40)
 	s.expect("d2 open certificate/a.pem", "d2 resolved certificate/a.pem", "d1 resolved certificate/a.pem")
@@ -125,7 +174,7 @@ func TestIsolatedDirectorOnlyReportsThat(t *testing.T) {
 	s.run(60, certificate)
 	s.isolated = nil
 	s.run(60, certificate)
-	s.expect("d1 open certificate/a.pem", "d2 open outage/vip/10.0.0.100", "d1 resolved outage/vip/10.0.0.100")
+	s.expect("d1 open certificate/a.pem", "d2 open outage/vip/10.0.0.100", "d2 resolved outage/vip/10.0.0.100")
 }
 
 // Its queue drops the message, because another director has served.
@@ -189,12 +238,12 @@ func TestManyEndsAtOnce(t *testing.T) {
 // queues are sinks that accept nothing.
 type queues map[string][]notify.Event
 
-func (q queues) IncidentSinks() map[string]slog.Level {
-	levels := make(map[string]slog.Level)
+func (q queues) IncidentSinks() map[string]notify.Subscription {
+	sinks := make(map[string]notify.Subscription)
 	for name := range q {
-		levels[name] = slog.LevelInfo
+		sinks[name] = notify.Subscription{}
 	}
-	return levels
+	return sinks
 }
 
 func (q queues) SendIncident(sink string, e notify.Event) { q[sink] = append(q[sink], e) }
@@ -205,7 +254,7 @@ func (q queues) RetainIncidents(sink string, keep func(*notify.Event) bool) {
 
 func TestWhatStaysInAQueue(t *testing.T) {
 	now, first := time.Now(), []string{"first"}
-	ended := incident{Key: "k", Severity: problem.Degraded, Message: 2, Ended: now, Audience: first}
+	ended := incident{Key: "k", Severity: problem.Degraded, Message: 2, Author: "d1", Ended: now, Audience: first}
 	delivered, expired := ended, ended
 	delivered.Delivered, expired.Ended = first, now.Add(-maxEndAge-time.Second)
 	for name, c := range map[string]struct {
@@ -227,9 +276,9 @@ func TestWhatStaysInAQueue(t *testing.T) {
 			q["first"] = []notify.Event{{Key: "k", Mark: incident{Message: c.queued}}}
 		}
 		if c.overtaken { // the repetition is in the queue
-			d.courier.routes[route{"first", "k"}] = &progress{message: 2, due: now.Add(requeueDelay), acceptedAt: now}
+			c.in.Receipts = []receipt{{Sink: "first", Director: "d1", Accepted: 1, Open: true}}
 		}
-		busy := d.courier.deliver(now, func(string) time.Duration { return 0 })
+		busy := d.deliver(now)
 		if len(q["first"]) != c.want || busy != (c.want > 0) {
 			t.Errorf("%s: the queue has %d events, and busy is %t", name, len(q["first"]), busy)
 		}

@@ -110,16 +110,36 @@ func (d *desk) standbysBefore(match func(peer) bool) (n int) {
 }
 
 // deliver queues the messages that are due, and reports whether any are still undelivered.
-func (d *desk) deliver(now time.Time) (busy bool) {
-	return d.courier.deliver(now, func(sink string) time.Duration {
-		switch {
-		case d.sender == d.ledger.self:
-			return handoverDelay
-		case d.standbysBefore(func(p peer) bool { return slices.Contains(p.Sinks, sink) }) == 0:
-			return relayDelay
-		}
-		return 2 * relayDelay
-	})
+func (d *desk) deliver(now time.Time) (busy bool) { return d.courier.deliver(now, d) }
+
+// turn implements [schedule].
+func (d *desk) turn(sink string) time.Duration {
+	switch {
+	case d.sender == d.ledger.self:
+		return handoverDelay
+	case d.standbysBefore(func(p peer) bool { return slices.Contains(p.Sinks, sink) }) == 0:
+		return relayDelay
+	}
+	return 2 * relayDelay
+}
+
+// delay implements [schedule]. An end is left to the directors that have delivered the beginning, since each may have its own recipient.
+func (d *desk) delay(sink string, in *incident) time.Duration {
+	willEnd := func(r receipt) bool { return r.Open && r.Sink == sink && d.peers[r.Director].alive }
+	switch ended := !in.IsOpen(); {
+	case ended && receiptOf(in, sink, d.ledger.self).Open:
+		return 0
+	case ended && slices.ContainsFunc(in.Receipts, willEnd):
+		return max(relayDelay, d.turn(sink))
+	case in.Author == d.ledger.self:
+		return 0
+	}
+	return d.turn(sink)
+}
+
+// holds implements [schedule].
+func (d *desk) holds(in *incident, now time.Time) bool {
+	return !in.IsOpen() && now.Sub(in.Ended) < maxHeld && d.tracker.hasReturned(in)
 }
 
 // record returns what this director publishes and stores.

@@ -27,8 +27,11 @@ func isSymptom(p *problem.Problem) bool {
 // watchOf returns what any director needs to observe the end of a finding. poolSizes has the largest PoolSize of the open incidents, by
 // service and pool.
 func (v *inventory) watchOf(f *finding, poolSizes map[string]int) watch {
-	w := watch{ID: f.id, Code: f.Code, Severity: f.Severity, Subject: f.subject, VIP: f.VIP, Service: f.Service, Pool: f.Pool}
-	w.Symptoms = symptomsOf(f, nil)
+	w := watch{ID: f.formerID(&f.Problem), Finding: f.id, Code: f.Code, Severity: f.Severity, Subject: f.subject, VIP: f.VIP,
+		Service: f.Service, Pool: f.Pool, Symptoms: symptomsOf(f, nil)}
+	if f.loss.isPort() {
+		w.Port = f.Port
+	}
 	switch {
 	case f.isServer():
 		w.Server = f.Server
@@ -48,7 +51,7 @@ func (v *inventory) watchOf(f *finding, poolSizes map[string]int) watch {
 
 // symptomsOf returns known with the codes of the symptoms in a finding.
 func symptomsOf(f *finding, known []string) []string {
-	for _, p := range append([]problem.Problem{f.Problem}, f.others...) {
+	for _, p := range f.problems() {
 		if isSymptom(&p) {
 			known = union(known, []string{p.Code})
 		}
@@ -176,6 +179,9 @@ func (v *inventory) disproves(code string, w *watch) bool {
 		return clients.Reachable[vip] || clients.HasServed(vip, w.Service, code == problem.VIPUnreachable.Code)
 	case problem.ReturnPath.Code:
 		return clients.Replying[vip] || clients.HasServed(vip, w.Service, true)
+	}
+	if w.Port != 0 {
+		return clients.HasServedPort(netip.AddrPortFrom(vip, w.Port))
 	}
 	return clients.HasServed(vip, w.Service, false)
 }

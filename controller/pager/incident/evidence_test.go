@@ -40,7 +40,7 @@ func TestSymptomEndsWithEvidence(t *testing.T) {
 		s.run(2)
 		s.idle = true
 		s.run(16)
-		s.expect("d2 resolved " + c.key)
+		s.expect("d1 resolved " + c.key)
 	}
 }
 

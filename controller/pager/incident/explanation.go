@@ -21,11 +21,8 @@ func newReported(h *hosts) *reported {
 	return &reported{byObject: make(map[string][]*entry), byKey: make(map[string][]*entry), hosts: h}
 }
 
-// objects returns the keys of the services, the pool and the VIP that a problem affects.
+// objects returns the keys of the service or pool and the VIP that a problem affects.
 func (f *finding) objects() (out []string) {
-	for _, name := range f.services {
-		out = append(out, "service/"+name)
-	}
 	if f.VIP != "" {
 		out = append(out, "vip/"+f.VIP)
 	}
@@ -78,7 +75,7 @@ func (r *reported) explanation(e *entry) (found *entry) {
 // the same subject or about the same beginning: the programs of a host are found to have failed seconds apart.
 func (r *reported) incidentOf(e *entry) *incident {
 	for _, x := range r.byKey[e.key] {
-		sameSubject := e.subject != "" && e.subject == x.subject
+		sameSubject := e.subject != "" && e.subject == x.subject && !r.isPartOfOutage(x)
 		together := x.present && e.beganWith(x)
 		if x.incident != nil && (sameSubject || together) {
 			return x.incident
@@ -87,22 +84,42 @@ func (r *reported) incidentOf(e *entry) *incident {
 	return nil
 }
 
+// isPartOfOutage reports whether a lesser problem is a real server of a service or pool that has none left. Its incident then says nothing
+// about the rest of the host.
+func (r *reported) isPartOfOutage(e *entry) bool {
+	isOut := func(x *entry) bool { return x.isOutage() && x.has(problem.ServiceDown, problem.PoolDown) }
+	return e.isServer() && slices.ContainsFunc(r.byObject[objectOf(&e.Problem)], isOut)
+}
+
 // beganWith reports whether two problems have begun close enough to have one cause.
 func (e *entry) beganWith(x *entry) bool { return e.first.Sub(x.first).Abs() <= togetherTime }
 
 // includesOutage reports whether the clients that fail in another outage are among those of this one.
 func (e *entry) includesOutage(other *entry) bool {
 	switch {
-	case e.loss.total && e.loss.object == other.loss.object:
-		return !other.loss.total
-	case !e.present:
+	case slices.Contains(other.wider(), e.loss):
+		return true
+	case !e.present, e.loss == other.loss:
 		return false
+	case e.loss.isPort():
+		return e.extendsTo(other)
 	case e.loss == loss{"vip/" + other.VIP, true}:
 		return !other.has(problem.ServiceDown)
 	case other.loss.total || !e.beganWith(other):
 		return false
 	}
 	return e.mayCause(&other.finding) || other.mayCause(&e.finding)
+}
+
+// extendsTo reports whether the loss of a port is the same failure as another outage at its VIP.
+func (e *entry) extendsTo(other *entry) bool {
+	switch smaller := other.loss.isPort() || !other.loss.total; {
+	case !smaller, e.VIP != other.VIP:
+		return false
+	case e.Is(problem.NoListeners): // its ports are unknown
+		return e.beganWith(other) || !other.has(problem.PortDown)
+	}
+	return e.Total && e.beganWith(other)
 }
 
 // outageExplains reports whether a lesser problem is a cause, a part or a consequence of an outage.

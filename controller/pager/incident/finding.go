@@ -43,12 +43,15 @@ type finding struct {
 	overdue bool          // it is planned work, which pages after delay
 	delay   time.Duration // for which it must last
 
-	loss     loss
-	others   []problem.Problem // of the same outage
-	services []string          // of a real server
+	loss   loss
+	others []problem.Problem // of the same outage
 }
 
-// isServer reports whether f is the lesser finding about a failed real server.
+func (f *finding) problems() []problem.Problem {
+	return append([]problem.Problem{f.Problem}, f.others...)
+}
+
+// isServer reports whether f is the lesser finding about a real server that has failed in one service or pool.
 func (f *finding) isServer() bool { return f.Server != "" && f.Is(ofServers...) && !f.isOutage() }
 
 // has reports whether any problem of a finding is of one of the kinds.
@@ -98,8 +101,7 @@ func (s *Site) classify(p *problem.Problem, hosts *hosts) []finding {
 		return s.blameVoters(f, hosts)
 	case f.isServer():
 		server := s.Servers.Get(p.Server)
-		f.id, f.subject, f.services = "server "+p.Code+" "+p.Server, server.Node, server.Services // its first service may change
-		f.key = hosts.key(server.Node, server.Address)
+		f.id, f.subject, f.key = serverID(p)+" in "+objectOf(p), server.Node, hosts.key(server.Node, server.Address)
 	case p.Is(ofNodes...) && p.Node != "", p.Subject == problem.ByRestarts:
 		f.key, f.subject = hosts.key(p.Node, netip.Addr{}), p.Node
 	case p.OfCertificate():
@@ -114,6 +116,9 @@ func (s *Site) classify(p *problem.Problem, hosts *hosts) []finding {
 	}
 	return []finding{f}
 }
+
+// serverID identifies the failure of a real server in all of its services and pools.
+func serverID(p *problem.Problem) string { return "server " + p.Code + " " + p.Server }
 
 // blameVoters attributes a missing vote to the hosts of the voters, since a witness has no problem of its own.
 func (s *Site) blameVoters(f finding, hosts *hosts) (out []finding) {

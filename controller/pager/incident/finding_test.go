@@ -21,7 +21,7 @@ func TestFindings(t *testing.T) {
 	}{
 		"notices and handovers": {nil, with(nil, problem.Remark.Newf("x"), problem.Handover.Newf("x")), nil},
 		"a server of two services": {nil, with(nil, down("web1"), problem.ServerDown.New(problem.Details{Service: "mail", Server: "web1"})),
-			[]string{"host/d1"}},
+			[]string{"host/d1", "host/d1"}},
 		"causes are first":         {nil, with(nil, shortage, certificate), []string{"certificate/a.pem", "service/web 15s consequence"}},
 		"a server that still runs": {nil, with(nil, problem.RepliesLost.New(problem.Details{Server: "web1"})), []string{"replies_lost"}},
 		"no node is named":         {nil, with(nil, problem.Routing.Newf("x")), []string{"routing 15s"}},

@@ -76,11 +76,28 @@ func (t *tracker) growingWave(key string, now time.Time) *incident {
 		return nil
 	}
 	recent := func(w watch) bool {
-		e := t.entries[w.ID]
+		e := t.entries[idOf(&w)]
 		return (key == floodKey || e.isServer()) && now.Sub(e.first) <= waveGap
 	}
 	if slices.ContainsFunc(in.Problems, recent) {
 		return in
 	}
 	return nil
+}
+
+// oncePerServer separates the entries that only repeat the failure of a real server for a further service or pool.
+func oncePerServer(entries []*entry) (first, further []*entry) {
+	seen := make(map[string]bool)
+	for _, e := range entries {
+		id := e.id
+		if e.isServer() {
+			id = serverID(&e.Problem)
+		}
+		if seen[id] {
+			further = append(further, e)
+		} else {
+			first, seen[id] = append(first, e), true
+		}
+	}
+	return first, further
 }

@@ -9,11 +9,13 @@ import (
 
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 type (
 	incident = gossip.Incident
 	watch    = gossip.Watch
+	receipt  = gossip.Receipt
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 	maxEnds  = 50
 	// maxOwedEnds replaces maxEnds for those that a sink or another director may still need. A sink queues as many events.
 	maxOwedEnds = 1000
-	// recentEnds is how long an end is repeated after a failover, even if all sinks have accepted it.
+	// recentEnds is how long another director may need an end, even if all sinks have accepted it.
 	recentEnds = 5 * time.Minute
 )
 
@@ -57,14 +59,19 @@ func (l *ledger) open() []*incident {
 	return slices.DeleteFunc(l.sorted(), func(in *incident) bool { return !in.IsOpen() })
 }
 
-// freeKey returns key, with a number if an incident with it is open, or has ended in this evaluation: its end must still be sent.
+// freeKey returns key, with a number if an incident with it is open, or its end must still be sent: pagers ignore a key that is open.
 func (l *ledger) freeKey(key string, now time.Time) string {
 	for n, free := 2, limitKey(key); ; n++ {
-		if in := l.incidents[free]; in == nil || (!in.IsOpen() && !in.Ended.Equal(now)) {
+		if in := l.incidents[free]; in == nil || !occupiesKey(in, now) {
 			return free
 		}
 		free = limitKey(fmt.Sprintf("%s/%d", key, n))
 	}
+}
+
+func occupiesKey(in *incident, now time.Time) bool {
+	awaitsEnd := func(r receipt) bool { return r.Open && !slices.Contains(in.Delivered, r.Sink) }
+	return in.IsOpen() || in.Ended.Equal(now) || (now.Sub(in.Ended) <= maxEndAge && slices.ContainsFunc(in.Receipts, awaitsEnd))
 }
 
 // revise marks an incident as changed.
@@ -77,7 +84,7 @@ func (l *ledger) revise(in *incident, now time.Time) {
 func (l *ledger) announce(in *incident, now time.Time) {
 	l.revise(in, now)
 	in.Message, in.Author, in.Audience = in.Revision, l.self, union(in.Audience, in.Delivered)
-	in.Delivered = nil
+	in.Delivered, in.Repeated = nil, false
 }
 
 // end resolves an incident.
@@ -87,12 +94,12 @@ func (l *ledger) end(in *incident, now time.Time) {
 	l.announce(in, now)
 }
 
-// repeat makes the messages of other directors due again, as far as they are still of interest.
+// repeat makes the open outages of other directors due again: a relay on their hosts may have failed with them.
 func (l *ledger) repeat(now time.Time) {
-	for _, in := range l.sorted() {
-		if in.Author != l.self && (in.IsOpen() || now.Sub(in.Ended) <= recentEnds) {
-			in.Amended = false
+	for _, in := range l.open() {
+		if in.Author != l.self && in.Severity == problem.Critical {
 			l.announce(in, now)
+			in.Amended, in.Repeated = false, len(in.Audience) > 0
 		}
 	}
 }
@@ -109,7 +116,7 @@ func (l *ledger) merge(theirs incident, now time.Time) {
 	if prevails(&theirs, mine) {
 		kept, dropped = dropped, kept
 	}
-	l.incidents[kept.Key] = kept
+	l.incidents[kept.Key], kept.Receipts = kept, mergeReceipts(kept.Receipts, dropped.Receipts)
 	switch {
 	case kept.Opened.Equal(dropped.Opened):
 		kept.Tentative = kept.Tentative && dropped.Tentative
@@ -127,7 +134,7 @@ func (l *ledger) merge(theirs incident, now time.Time) {
 // inherit adds the problems of another incident with the same key.
 func (l *ledger) inherit(in, other *incident, now time.Time) {
 	for _, w := range other.Problems {
-		if !other.Tentative && !slices.ContainsFunc(in.Problems, func(x watch) bool { return x.ID == w.ID }) {
+		if !other.Tentative && !slices.ContainsFunc(in.Problems, func(x watch) bool { return idOf(&x) == idOf(&w) }) {
 			in.Problems = append(slices.Clip(in.Problems), w)
 			l.revise(in, now)
 		}
@@ -156,7 +163,8 @@ func (l *ledger) trim(now time.Time) {
 		}
 		ends++
 		age, limit := now.Sub(in.Ended), maxEnds
-		undelivered := slices.ContainsFunc(in.Audience, func(sink string) bool { return !slices.Contains(in.Delivered, sink) })
+		undelivered := slices.ContainsFunc(in.Audience, func(sink string) bool { return !slices.Contains(in.Delivered, sink) }) ||
+			slices.ContainsFunc(in.Receipts, func(r receipt) bool { return r.Open })
 		if age <= recentEnds || (undelivered && age <= maxEndAge) {
 			limit = maxOwedEnds
 		}

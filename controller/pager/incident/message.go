@@ -27,15 +27,17 @@ var levels = map[problem.Severity]slog.Level{problem.Degraded: slog.LevelWarn, p
 // describe writes the message of an open incident: its first problem, the causes, and then the other problems, including those that wait.
 func describe(in *incident, members []*entry, explained map[*entry][]*entry) {
 	var list []problem.Problem
-	for _, e := range members {
-		list = append(append(list, e.Problem), e.others...)
-	}
+	all := slices.Clone(members)
 	for _, e := range members {
 		for _, x := range explained[e] {
 			if x.isOutage() || x.Severity != problem.Critical { // otherwise an outage has the same problem
-				list = append(list, x.Problem)
+				all = append(all, x)
 			}
 		}
+	}
+	all, _ = oncePerServer(all)
+	for _, e := range all {
+		list = append(list, e.problems()...)
 	}
 	lead := list[0]
 	byCause := func(a, b problem.Problem) int { return causeOrder(&a) - causeOrder(&b) }
@@ -96,8 +98,12 @@ func eventOf(in *incident, now time.Time) notify.Event {
 		e.Text = fmt.Sprintf("resolved after %s%s: %s", max(0, in.Ended.Sub(in.Opened)).Round(time.Second), why, in.Title)
 		return e
 	}
-	e.State, e.Level, e.Text = notify.Open, levels[in.Severity], string(in.Severity)+": "+cmp.Or(in.Text, in.Title)
-	e.Service, e.Server = in.Service, in.Server
+	text := cmp.Or(in.Text, in.Title)
+	if in.Repeated {
+		text = "repeated after a failover: " + text
+	}
+	e.State, e.Level, e.Text = notify.Open, levels[in.Severity], string(in.Severity)+": "+text
+	e.Service, e.Server, e.Repeated = in.Service, in.Server, in.Repeated
 	if in.Amended {
 		e.State = notify.Worse
 	}

@@ -104,7 +104,7 @@ func (t *tracker) begin(v *inventory, g *group, explained map[*entry][]*entry) {
 		in.Severity = problem.Critical
 	}
 	if old := t.ledger.incidents[in.Key]; old != nil {
-		in.Replaced = old.Replaced
+		in.Replaced, in.Receipts = old.Replaced, old.Receipts
 	}
 	t.watch(v, in, g.entries...)
 	describe(in, g.entries, explained)
@@ -116,11 +116,13 @@ func (t *tracker) watch(v *inventory, in *incident, entries ...*entry) {
 	poolSizes := make(map[string]int)
 	for _, open := range t.ledger.incidents {
 		for _, w := range open.Problems {
-			object := objectOf(&t.entries[w.ID].Problem)
+			object := objectOf(&t.entries[idOf(&w)].Problem)
 			poolSizes[object] = max(poolSizes[object], w.PoolSize)
 		}
 	}
 	in.Problems = slices.Clip(in.Problems)
+	// If a record is too small for all watches, one of each real server lets a successor add the others.
+	entries = slices.Concat(oncePerServer(entries))
 	for _, e := range entries {
 		in.Problems = append(in.Problems, v.watchOf(&e.finding, poolSizes))
 		e.incident, e.wasReported, e.returned = in, true, false
@@ -136,7 +138,7 @@ func (t *tracker) addCauses(explained map[*entry][]*entry, now time.Time) {
 		}
 		var members []*entry
 		for _, w := range in.Problems {
-			if e := t.entries[w.ID]; e.present {
+			if e := t.entries[idOf(&w)]; e.present {
 				members = append(members, e)
 			}
 		}

@@ -22,8 +22,8 @@ import (
 // channelSinks is one sink whose events a test receives and accepts itself.
 type channelSinks chan notify.Event
 
-func (channelSinks) IncidentSinks() map[string]slog.Level {
-	return map[string]slog.Level{"pager": slog.LevelInfo}
+func (channelSinks) IncidentSinks() map[string]notify.Subscription {
+	return map[string]notify.Subscription{"pager": {}}
 }
 
 func (c channelSinks) SendIncident(_ string, e notify.Event) { c <- e }
@@ -62,7 +62,7 @@ func TestPagersShareIncidentsAndDeliveries(t *testing.T) {
 		if took := time.Since(began); e.Key != "host/mx1" || took < relayDelay || took > 2*relayDelay {
 			t.Errorf("the standby has sent %+v after %s", e, took)
 		}
-		Accepted("pager", &e)
+		Finished("pager", &e, notify.Accepted)
 		s.left = []string{"mx1"}
 		evaluate(s, both)
 		if got := sender.Open(); len(got) != 1 || len(got[0].Delivered) != 1 || got[0].Awaits == "" {
@@ -95,7 +95,7 @@ func TestOnlyAnUndeliveredIncidentIsRetracted(t *testing.T) {
 			}
 			end := <-sent
 			if delivered {
-				Accepted("pager", &open)
+				Finished("pager", &open, notify.Accepted)
 			}
 			if Doubtful(&end).IsZero() || end.State != notify.Resolved || Retract(&end) == delivered {
 				t.Errorf("delivered %t: the end is %+v", delivered, end)

@@ -1,67 +1,38 @@
 package incident
 
 import (
-	"time"
-
-	"github.com/drover-lb/drover/internal/notify"
+	"cmp"
+	"slices"
 )
 
-// mark is the Mark of an event that a pager has queued. It names the pager, so that the sinks can report to it without holding it.
-type mark struct {
-	incident
-	pager *Pager
-}
-
-// markingSinks adds a pager to the Mark of its events, which is only an incident for its desk.
-type markingSinks struct {
-	Sinks
-	pager *Pager
-}
-
-func (s markingSinks) SendIncident(sink string, e notify.Event) {
-	in, _ := e.Mark.(incident)
-	e.Mark = mark{in, s.pager}
-	s.Sinks.SendIncident(sink, e)
-}
-
-func (s markingSinks) RetainIncidents(sink string, keep func(*notify.Event) bool) {
-	s.Sinks.RetainIncidents(sink, func(e *notify.Event) bool {
-		sent, _ := e.Mark.(mark)
-		plain := *e
-		plain.Mark = sent.incident
-		return keep(&plain)
-	})
-}
-
-// Accepted records that a sink has accepted an event. It ignores events that no pager has sent.
-func Accepted(sink string, e *notify.Event) {
-	if sent, ok := e.Mark.(mark); ok {
-		sent.pager.update(func(d *desk) { d.courier.accepted(sink, sent.incident, time.Now()) })
+// receiptOf returns what a director has sent to one of its sinks about the key of an incident.
+func receiptOf(in *incident, sink, director string) receipt {
+	none := receipt{Sink: sink, Director: director}
+	if i, found := slices.BinarySearchFunc(in.Receipts, none, bySinkAndDirector); found {
+		return in.Receipts[i]
 	}
+	return none
 }
 
-// Doubtful returns when the incident of an event began, if its director may have been cut off from one that served; otherwise zero.
-func Doubtful(e *notify.Event) time.Time {
-	if sent, ok := e.Mark.(mark); ok && sent.Tentative {
-		return sent.Opened
-	}
-	return time.Time{}
+func bySinkAndDirector(a, b receipt) int {
+	return cmp.Or(cmp.Compare(a.Sink, b.Sink), cmp.Compare(a.Director, b.Director))
 }
 
-// Retract forgets the incident of an event for which [Doubtful] has turned out to be right. It reports false if a sink has received that
-// incident meanwhile, and so needs its end.
-func Retract(e *notify.Event) (retracted bool) {
-	sent, ok := e.Mark.(mark)
-	if !ok {
-		return false
+// mergeReceipts returns the latest state for each sink and director in two sorted lists. It modifies neither.
+func mergeReceipts(a, b []receipt) []receipt {
+	if slices.Equal(a, b) {
+		return a
 	}
-	sent.pager.update(func(d *desk) {
-		in := d.ledger.incidents[e.Key]
-		same := in != nil && in.Opened.Equal(Doubtful(e))
-		retracted = !same || in.Tentative || e.State != notify.Resolved
-		if same && in.Tentative {
-			delete(d.ledger.incidents, e.Key)
+	out := slices.Clone(a)
+	for _, r := range b {
+		i, found := slices.BinarySearchFunc(out, r, bySinkAndDirector)
+		if !found {
+			out = slices.Insert(out, i, r)
 		}
-	})
-	return retracted
+		out[i].Tried = max(out[i].Tried, r.Tried)
+		if r.Accepted > out[i].Accepted {
+			out[i].Accepted, out[i].Open = r.Accepted, r.Open
+		}
+	}
+	return out
 }

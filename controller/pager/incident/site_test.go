@@ -35,15 +35,18 @@ type director struct {
 	queue     []notify.Event
 	cutOff    bool // from its sink
 	rejected  bool // its sink drops events
+	doubtful  bool // its sink passes events on, and reports a failure
+	once      bool
+	mayWork   time.Time
 	published *gossip.Incidents
 	started   time.Time
 }
 
-func (d *director) IncidentSinks() map[string]slog.Level {
+func (d *director) IncidentSinks() map[string]notify.Subscription {
 	if d.sink == "" {
 		return nil
 	}
-	return map[string]slog.Level{d.sink: d.level}
+	return map[string]notify.Subscription{d.sink: {Level: d.level, Once: d.once, MayWork: d.mayWork}}
 }
 
 func (d *director) SendIncident(_ string, e notify.Event) { d.queue = append(d.queue, e) }
@@ -143,9 +146,9 @@ func (s *site) survey(problems []problem.Problem) Site {
 		}
 	}
 	out.Clients = func() clientwatch.Recovery { return clients }
-	down := make(map[string]bool)
+	down := make(map[[2]string]bool)
 	for i := range problems {
-		down[problems[i].Server] = problems[i].Is(problem.ServerDown)
+		down[[2]string{problems[i].Service, problems[i].Server}] = problems[i].Is(problem.ServerDown)
 	}
 	for name, servers := range s.services {
 		svc, inSpec := api.Service{Name: name, State: admin.In}, spec.Service{Name: name}
@@ -158,7 +161,7 @@ func (s *site) survey(problems []problem.Problem) Site {
 				d.State, d.Reasons = api.Out, []api.Reason{{Code: api.ReasonLeft}}
 			case slices.Contains(s.drained, server):
 				d.State, d.Drain = admin.Drained, new(api.Drain)
-			case down[server]:
+			case down[[2]string{name, server}]:
 				d.State, d.Health = api.Out, "down"
 			}
 			svc.Servers, inSpec.RealServers = append(svc.Servers, d), append(inSpec.RealServers, spec.RealServer{Name: server})
@@ -201,11 +204,19 @@ func (s *site) step(d, other *director, survey Site) {
 	}
 	d.deliver(s.now)
 	for ; len(d.queue) > 0 && !d.cutOff; d.queue = d.queue[1:] {
-		if e := d.queue[0]; !d.rejected {
-			e.Director = d.name
-			s.sent = append(s.sent, e)
-			d.courier.accepted(d.sink, e.Mark.(incident), s.now)
+		e, outcome := d.queue[0], notify.Accepted
+		switch {
+		case d.rejected:
+			outcome = notify.Undelivered
+		case d.doubtful:
+			outcome = notify.Unconfirmed
+		default:
+			d.mayWork = s.now
 		}
+		if e.Director = d.name; !d.rejected {
+			s.sent = append(s.sent, e)
+		}
+		d.courier.finished(d.sink, e.Mark.(incident), outcome, s.now)
 	}
 	d.published = new(d.record())
 }

@@ -129,7 +129,7 @@ func upgradeWatches(list []watch) (out []watch) {
 			f.AllClients = f.Is(problem.PoolDown)
 			w.VIP, w.Service, w.Pool, w.Symptoms = f.VIP, f.Service, f.Pool, symptomsOf(&f, nil)
 			if w.Severity == problem.Critical {
-				w.ID, w.Subject = lossOf(&f.Problem).key(), ""
+				w.ID, w.Subject = formerLoss(&f.Problem).key(), ""
 			}
 		}
 		if !slices.ContainsFunc(out, func(x watch) bool { return x.ID == w.ID }) {
@@ -142,7 +142,7 @@ func upgradeWatches(list []watch) (out []watch) {
 // restore adds the content of the file.
 func (d *desk) restore(r gossip.Incidents, now time.Time) {
 	for _, in := range r.List {
-		d.ledger.merge(in, now)
+		d.ledger.merge(withFormerReceipts(in, d.ledger.self), now)
 	}
 	d.tracker.learnOnsets(r.Planned)
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/internal/problem"
@@ -93,7 +93,11 @@ func (t *tracker) step(s *Site, r role) {
 	if r == sending && !blind {
 		t.trimReplaced(v)
 	}
-	growing := t.record(v, blind)
+	findings := v.findings(v.hosts)
+	if t.ledger.adopt(findings) {
+		t.attach(s.Time)
+	}
+	growing := t.record(findings, s.Time, blind)
 	t.settleTentative(r, blind)
 	if vacant || r == following {
 		t.doubt(s.Time)
@@ -117,10 +121,10 @@ func (t *tracker) attach(now time.Time) {
 	for _, in := range t.ledger.open() {
 		for i := range in.Problems {
 			w := &in.Problems[i]
-			e := t.entries[w.ID]
+			e := t.entries[idOf(w)]
 			if e == nil {
 				e = &entry{finding: findingOf(w, in), first: in.Opened, last: now, doubted: now, unproven: true}
-				t.entries[w.ID] = e
+				t.entries[e.id] = e
 			}
 			e.incident, e.wasReported = in, true
 		}
@@ -130,14 +134,8 @@ func (t *tracker) attach(now time.Time) {
 // findingOf returns what a watch has of its finding.
 func findingOf(w *watch, in *incident) finding {
 	kind := problem.Kind{Code: w.Code, Severity: w.Severity}
-	f := finding{id: w.ID, key: in.Key, subject: w.Subject,
-		Problem: kind.New(problem.Details{Text: in.Title, VIP: w.VIP, Service: w.Service, Pool: w.Pool, Server: w.Server})}
-	for prefix, total := range map[string]bool{totalPrefix: true, partialPrefix: false} {
-		if object, ok := strings.CutPrefix(w.ID, prefix); ok {
-			f.loss = loss{object, total}
-		}
-	}
-	return f
+	return finding{id: idOf(w), key: in.Key, subject: w.Subject, loss: parseLoss(idOf(w)),
+		Problem: kind.New(problem.Details{Text: in.Title, VIP: w.VIP, Port: w.Port, Service: w.Service, Pool: w.Pool, Server: w.Server})}
 }
 
 // doubt restarts the time for which the ends of all problems have been evident.
@@ -148,9 +146,9 @@ func (t *tracker) doubt(now time.Time) {
 }
 
 // record updates the entries, and reports whether a problem has just begun.
-func (t *tracker) record(v *inventory, blind bool) (growing bool) {
+func (t *tracker) record(findings []finding, now time.Time, blind bool) (growing bool) {
 	found, replaced := make(map[string]bool), t.replacedServers()
-	for _, f := range v.findings(v.hosts) {
+	for _, f := range findings {
 		e := t.entries[f.id]
 		isReplaced := f.isServer() && replaced[f.Server]
 		ignored := f.planned || ignoredWhileBlind(&f, blind) || isReplaced
@@ -158,11 +156,11 @@ func (t *tracker) record(v *inventory, blind bool) (growing bool) {
 			continue
 		}
 		if e == nil {
-			e = &entry{last: v.Time}
+			e = &entry{last: now}
 			t.entries[f.id] = e
 		}
 		begins := !e.present
-		e.update(&f, v.Time)
+		e.update(&f, now)
 		if onset := t.onsets[f.id]; f.overdue && !onset.IsZero() && onset.Before(e.first) {
 			e.first = onset
 		}
@@ -230,7 +228,7 @@ func (t *tracker) settleTentative(r role, blind bool) {
 		case !in.Tentative || t.vacant:
 		case r != sending:
 			delete(t.ledger.incidents, in.Key)
-		case !blind && slices.ContainsFunc(in.Problems, func(w watch) bool { return t.entries[w.ID].present }):
+		case !blind && slices.ContainsFunc(in.Problems, func(w watch) bool { return t.entries[idOf(&w)].present }):
 			in.Tentative = false
 		}
 	}
@@ -304,19 +302,19 @@ func (t *tracker) end(v *inventory) {
 
 // review updates a watch, and reports whether its problem is over.
 func (t *tracker) review(v *inventory, w *watch) (o outcome, over bool) {
-	e := t.entries[w.ID]
+	e := t.entries[idOf(w)]
 	if e.isServer() && e.present && w.Server == "" { // release 0.9 has stored too little
 		*w = v.watchOf(&e.finding, nil)
 	}
 	unobserved := false
-	switch total := t.entries[loss{e.loss.object, true}.key()]; {
+	switch {
 	case e.present:
 		w.Symptoms, unobserved = symptomsOf(&e.finding, w.Symptoms), w.PoolSize > 0 && !v.hosts.alive(w.Server)
 		if o := v.replacement(w); o.ended && !t.vacant {
 			e.present = false
 			return o, true
 		}
-	case total != nil && total.present: // some clients have failed, and now all do
+	case slices.ContainsFunc(e.wider(), t.isPresent): // some clients have failed, and now more do
 		e.doubted, e.unproven = v.Time, true
 	default:
 		o = v.outcomeOf(w, e)
@@ -332,6 +330,25 @@ func (t *tracker) review(v *inventory, w *watch) (o outcome, over bool) {
 		w.Unobserved = time.Time{}
 	}
 	return o, o.ended && v.Time.Sub(e.doubted) >= e.hold()
+}
+
+func (t *tracker) isPresent(l loss) bool {
+	e := t.entries[l.key()]
+	return e != nil && e.present
+}
+
+// keySuffix is what the key of an incident may have after that of its first finding.
+var keySuffix = regexp.MustCompile(`(\+\d+)?(/\d+)?$`)
+
+// hasReturned reports whether a problem that has the key of an ended incident has begun since.
+func (t *tracker) hasReturned(in *incident) bool {
+	keys := []string{in.Key, keySuffix.ReplaceAllString(in.Key, "")}
+	for _, e := range t.entries {
+		if e.present && e.first.After(in.Ended) && slices.Contains(keys, limitKey(e.key)) {
+			return true
+		}
+	}
+	return false
 }
 
 // forget removes the history of problems whose return would not be a flap.

@@ -46,7 +46,7 @@ func TestOutageEndsAfter15Seconds(t *testing.T) {
 }
 
 func TestOutageOfAnotherVIPIsAnotherIncident(t *testing.T) {
-	for k, prefix := range map[*problem.Kind]string{problem.VIPDown: "", problem.PortDown: "", problem.VIPUnreachable: "partial-"} {
+	for k, prefix := range map[*problem.Kind]string{problem.VIPDown: "", problem.VIPUnreachable: "partial-"} {
 		of := func(vip string) problem.Problem { return k.New(problem.Details{VIP: vip}) }
 		for _, pause := range []int{8, 600} {
 			s := newSite(t)
@@ -68,15 +68,16 @@ func TestOutageOfAnotherServiceIsAnotherIncident(t *testing.T) {
 
 func TestPartialOutageHidesNoTotalOne(t *testing.T) {
 	refused := problem.ClientsRefused.New(problem.Details{Service: "web"})
-	for _, partial := range []problem.Problem{refused, clientsFail("web", false)} {
+	partials := map[string]problem.Problem{"outage/new-clients/web": refused, "partial-outage/service/web": clientsFail("web", false)}
+	for key, partial := range partials {
 		s := newSite(t)
 		s.run(60, partial)
 		s.run(60, allDown...)
-		s.expect("d1 open partial-outage/service/web", webFails)
+		s.expect("d1 open "+key, webFails)
 		s.run(60, partial)
 		s.expect(webRecovers)
 		s.run(60)
-		s.expect("d1 resolved partial-outage/service/web")
+		s.expect("d1 resolved " + key)
 	}
 }
 
@@ -284,11 +285,18 @@ func TestMassFailureIsOneIncident(t *testing.T) {
 	s.expect("d1 open outage/service/s0+49", "d1 open site")
 }
 
-func TestServerWaitsForTheOutageOfAnyOfItsServices(t *testing.T) {
+func TestOutageOnlyExplainsAServerInItsOwnService(t *testing.T) {
 	s := newSite(t)
 	s.services["mail"] = []string{"web3"}
-	s.run(60, down("web3"), serviceDown("mail"))
+	noMail := with(nil, problem.ServerDown.New(problem.Details{Service: "mail", Server: "web3"}), serviceDown("mail"))
+	s.run(600, noMail...)
 	s.expect("d1 open outage/service/mail")
+	for range 2 {
+		s.run(60, with(noMail, down("web3"))...)
+		s.expect("d1 open host/web3")
+		s.run(600, noMail...)
+		s.expect("d1 resolved host/web3")
+	}
 }
 
 // Alertmanager has sent the ends of alerts whose beginning it had suppressed.
@@ -508,7 +516,7 @@ func TestEarliestOnsetOfPlannedWorkPrevails(t *testing.T) {
 			s.d1.tracker.learnOnsets(map[string]time.Time{id: began.Add(d)})
 		}
 		v := s.inventory(shortage, outage)
-		s.d1.tracker.record(v, false)
+		s.d1.tracker.record(v.findings(v.hosts), v.Time, false)
 		if got := s.d1.tracker.plannedOnsets(); len(got) != 1 || !got[id].Equal(began.Add(c.want)) {
 			t.Errorf("after %v, got %v", c.learned, got)
 		}

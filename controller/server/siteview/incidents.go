@@ -13,7 +13,6 @@ import (
 	"github.com/drover-lb/drover/controller/pager/incident"
 	"github.com/drover-lb/drover/controller/pager/plannedwork"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
-	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -29,7 +28,7 @@ func (s *Reader) evaluateIncidents(work *plannedwork.Work, services incident.Ser
 		ForgetAfter: cmp.Or(forgetAfter, clusterconf.MaxForgetAfter)})
 }
 
-// overdueReboots returns a problem for each member of a pool that has not returned from a reboot.
+// overdueReboots returns the problems of the members that have not returned from a reboot, in each of their services and pools.
 func (s *Reader) overdueReboots(full *spec.Spec) (out []problem.Problem) {
 	node := s.director.Node
 	for r, a := range gossip.Agents(node) {
@@ -38,13 +37,18 @@ func (s *Reader) overdueReboots(full *spec.Spec) (out []problem.Problem) {
 		}
 		p := problem.Details{Server: r.Node, Subject: problem.ByReboot, Text: "real server " + r.Node + " has not returned from its reboot",
 			Fix: "start its host and drover-realserver; if it is gone for good, run drover server delete " + r.Node}
+		for i := range full.Services {
+			if svc := &full.Services[i]; svc.Pool != "" && a.InPool(svc.Pool) {
+				p.Service = svc.Name
+				out = append(out, problem.ServerDown.New(p))
+			}
+		}
 		pools := full.Distribution.PoolConfigs()
-		if i := slices.IndexFunc(full.Services, func(svc spec.Service) bool { return svc.Pool != "" && a.InPool(svc.Pool) }); i >= 0 {
-			p.Service = full.Services[i].Name
-			out = append(out, problem.ServerDown.New(p))
-		} else if i := slices.IndexFunc(pools, func(pool distconf.Pool) bool { return a.InPool(pool.Name) }); i >= 0 {
-			p.Pool = pools[i].Name
-			out = append(out, problem.PoolImpaired.New(p))
+		for i := range pools {
+			if a.InPool(pools[i].Name) {
+				p.Service, p.Pool = "", pools[i].Name
+				out = append(out, problem.PoolImpaired.New(p))
+			}
 		}
 	}
 	return out

@@ -53,7 +53,7 @@ func (r *reporter) report(site *verdict.Site, servers int, out plannedwork.Serve
 		}
 	}
 	starting := (e.starting && !r.watch.settled) || v.State == admin.Undetermined
-	pending := r.site.evaluateIncidents(&work, services, slices.Concat(v.Problems, r.moves.problems(site.Now)), starting)
+	pending := r.site.evaluateIncidents(&work, services, slices.Concat(v.Problems, v.Merged, r.moves.problems(site.Now)), starting)
 	if r.moves.pending || overdue || pending {
 		return verdictInterval
 	}
