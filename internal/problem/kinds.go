@@ -103,7 +103,8 @@ var (
 		Manual: "a director has an invalid line in its [users file](../automation.md#users-and-roles), or cannot load a file of " +
 			"`http: tls`"})
 	DirectorsDiffer = define(Kind{Code: "directors_differ", Severity: Degraded, Phrase: "directors differ", Grace: 10 * time.Second,
-		Manual: "the directors have different VIPs or services in their files, or different users, `client_ca` or settings for a source. " +
+		Manual: "the directors have different VIPs or services in their files, or different users, `client_ca` or settings for a source; " +
+			"or only some have a sink for incidents. " +
 			"Interfaces, netmasks, sorry servers, and the `bind`, `mark`, commands and files of checks may differ"})
 	Network = define(Kind{Code: "network", Severity: Degraded, Noun: "network problem", Phrase: "found",
 		Manual: "the network is not set up for a service, or the subnet of a VIP is on another interface than the VIP"})
