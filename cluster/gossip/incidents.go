@@ -66,7 +66,13 @@ type Receipt struct {
 	Tried    int64  `json:"tried"`              // the latest message that has left its queue
 	Accepted int64  `json:"accepted,omitempty"` // the latest one that the sink has accepted
 	Open     bool   `json:"open,omitempty"`     // that one was no end
+	// Unconfirmed is the latest message that may have arrived although the sink has reported a failure.
+	Unconfirmed     int64 `json:"unconfirmed,omitempty"`
+	UnconfirmedOpen bool  `json:"unconfirmed_open,omitempty"` // that one was no end
 }
+
+// NeedsEnd reports whether the key may be open at the recipient. An unconfirmed end only cancels a beginning that was unconfirmed too.
+func (r Receipt) NeedsEnd() bool { return r.Open || (r.UnconfirmedOpen && r.Unconfirmed > r.Accepted) }
 
 // IsOpen reports whether the incident has not ended.
 func (in *Incident) IsOpen() bool { return in.Ended.IsZero() }

@@ -122,12 +122,12 @@ func (c *courier) owes(sink string, in *incident, now time.Time) bool {
 // hasWrongState reports whether the last message from this director must be corrected, whatever others have delivered: it was a beginning
 // that has ended since, or an end that may have arrived after the next beginning.
 func (c *courier) hasWrongState(sink string, in *incident) bool {
-	leftOpen := receiptOf(in, sink, c.ledger.self).Open
+	r := receiptOf(in, sink, c.ledger.self)
 	if !in.IsOpen() {
-		return leftOpen
+		return r.NeedsEnd()
 	}
 	p := c.routes[route{sink, in.Key}]
-	return !leftOpen && p != nil && p.acceptedAt.After(time.UnixMilli(in.Message))
+	return !r.Open && p != nil && p.acceptedAt.After(time.UnixMilli(in.Message))
 }
 
 // dropDelivered removes the events from a queue that another director has delivered or superseded, and returns the other messages.
@@ -158,6 +158,7 @@ func (c *courier) finished(sink string, sent incident, o notify.Outcome, now tim
 		sent.Delivered, sent.Tentative = []string{sink}, false
 		c.ledger.merge(sent, now)
 	case notify.Unconfirmed:
+		r.Unconfirmed, r.UnconfirmedOpen = sent.Message, sent.IsOpen()
 		ofSink := c.unconfirmed[sink]
 		ofSink.add(now, c.sinks.IncidentSinks()[sink].MayWork)
 		c.unconfirmed[sink] = ofSink

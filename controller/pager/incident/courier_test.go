@@ -328,3 +328,15 @@ func TestPlannedWorkOfALostDirectorIsOutdated(t *testing.T) {
 	s.run(10, shortage)
 	s.expect()
 }
+
+func TestBeginningThatMayHaveArrivedIsEnded(t *testing.T) {
+	for _, recovers := range []bool{true, false} {
+		s := newSite(t)
+		s.d1.doubtful = true
+		s.run(60, allDown...)
+		s.restart(s.d1)
+		s.sent, s.d1.doubtful = nil, !recovers
+		s.run(3600)
+		s.expect("d2 resolved outage/service/web", webRecovers) // each may have its own recipient
+	}
+}

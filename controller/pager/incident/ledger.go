@@ -164,7 +164,7 @@ func (l *ledger) trim(now time.Time) {
 		ends++
 		age, limit := now.Sub(in.Ended), maxEnds
 		undelivered := slices.ContainsFunc(in.Audience, func(sink string) bool { return !slices.Contains(in.Delivered, sink) }) ||
-			slices.ContainsFunc(in.Receipts, func(r receipt) bool { return r.Open })
+			slices.ContainsFunc(in.Receipts, receipt.NeedsEnd)
 		if age <= recentEnds || (undelivered && age <= maxEndAge) {
 			limit = maxOwedEnds
 		}

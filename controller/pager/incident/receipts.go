@@ -33,6 +33,9 @@ func mergeReceipts(a, b []receipt) []receipt {
 		if r.Accepted > out[i].Accepted {
 			out[i].Accepted, out[i].Open = r.Accepted, r.Open
 		}
+		if r.Unconfirmed > out[i].Unconfirmed {
+			out[i].Unconfirmed, out[i].UnconfirmedOpen = r.Unconfirmed, r.UnconfirmedOpen
+		}
 	}
 	return out
 }
