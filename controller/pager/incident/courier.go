@@ -19,6 +19,8 @@ const (
 	maxEndAge = 24 * time.Hour
 	// maxHeld is how long an end waits while its problem is back. It must leave time to deliver it, or its alert stays open.
 	maxHeld = maxEndAge / 2
+	// maxHeldAtStart is how long an end waits for the first evaluation of a process.
+	maxHeldAtStart = 30 * time.Second
 )
 
 // Sinks are the recipients of incidents on this director.

@@ -82,7 +82,7 @@ func TestSuccessorSendsNoEndThatIsUntrue(t *testing.T) {
 	s.run(600, allDown...)
 	s.expect("d2 open outage/service/web/2") // the pager would ignore the key that it still has
 	s.run(60)
-	s.expect("d2 resolved outage/service/web", "d2 resolved outage/service/web/2")
+	s.expect("d2 resolved outage/service/web/2", "d2 resolved outage/service/web") // the old end has waited for the evidence too
 }
 
 func TestNextProcessSendsWhatWasQueued(t *testing.T) {
@@ -339,4 +339,61 @@ func TestBeginningThatMayHaveArrivedIsEnded(t *testing.T) {
 		s.run(3600)
 		s.expect("d2 resolved outage/service/web", webRecovers) // each may have its own recipient
 	}
+}
+
+// untrueEnd returns a site with an outage that has returned before the end of the first one was delivered. Only d2 runs.
+func untrueEnd(t *testing.T) *site {
+	s := newSite(t)
+	s.run(60, allDown...)
+	s.d1.cutOff = true
+	s.run(22)
+	s.active, s.failed = "d2", []string{"d1"}
+	s.run(60, allDown...)
+	s.sent = nil
+	return s
+}
+
+func TestRestartReleasesNoEndThatIsUntrue(t *testing.T) {
+	s := untrueEnd(t)
+	s.failed, s.d1.cutOff = nil, false
+	s.restart(s.d1)
+	s.restart(s.d2)
+	s.run(60, allDown...)
+	s.expect()
+}
+
+func TestBriefRecoveryReleasesNoEndThatIsUntrue(t *testing.T) {
+	s := untrueEnd(t)
+	s.run(6)
+	s.run(60, allDown...)
+	s.expect()
+}
+
+func TestStoredEndDoesNotResolveALaterOutage(t *testing.T) {
+	s := newSite(t)
+	s.run(60, allDown...)
+	s.d1.cutOff = true
+	s.run(22)
+	s.active, s.failed = "d2", []string{"d1"}
+	s.run(60)
+	s.run(60, allDown...)
+	s.expect(webFails, "d2 resolved outage/service/web", "d2 open outage/service/web")
+	s.failed, s.d1.cutOff = nil, false
+	s.restart(s.d1)
+	s.d1.deliver(s.now) // before it has any record of d2
+	if len(s.d1.queue) > 0 {
+		t.Errorf("it has queued %q", s.d1.queue[0].Text)
+	}
+}
+
+func TestDirectorThatCannotEvaluateStillSendsStoredEnds(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink = ""
+	s.run(60, allDown...)
+	s.d1.cutOff = true
+	s.run(22)
+	s.restart(s.d1)
+	s.d1.cutOff, s.d1.stalled = false, true
+	s.run(60)
+	s.expect(webFails, webRecovers)
 }

@@ -24,6 +24,8 @@ type desk struct {
 	peers   map[string]peer
 	sender  string // as of the last evaluation
 	stalled bool
+	// restored is when the file was read; zero once an evaluation has shown whether its ends are still true.
+	restored time.Time
 }
 
 func newDesk(self string, sinks Sinks) *desk {
@@ -59,6 +61,9 @@ func (d *desk) evaluate(s *Site) {
 		r = sending
 	}
 	d.tracker.step(s, r)
+	if !s.Starting {
+		d.restored = time.Time{}
+	}
 }
 
 // chooseSender returns the director that decides about incidents: the one that is active for the first group, or otherwise the first live
@@ -139,7 +144,8 @@ func (d *desk) delay(sink string, in *incident) time.Duration {
 
 // holds implements [schedule].
 func (d *desk) holds(in *incident, now time.Time) bool {
-	return !in.IsOpen() && now.Sub(in.Ended) < maxHeld && d.tracker.hasReturned(in)
+	starting := now.Sub(d.restored) < maxHeldAtStart
+	return !in.IsOpen() && now.Sub(in.Ended) < maxHeld && (starting || d.tracker.hasReturned(in))
 }
 
 // record returns what this director publishes and stores.

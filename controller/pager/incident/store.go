@@ -145,4 +145,5 @@ func (d *desk) restore(r gossip.Incidents, now time.Time) {
 		d.ledger.merge(withFormerReceipts(in, d.ledger.self), now)
 	}
 	d.tracker.learnOnsets(r.Planned)
+	d.restored = now
 }

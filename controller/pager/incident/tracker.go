@@ -340,11 +340,14 @@ func (t *tracker) isPresent(l loss) bool {
 // keySuffix is what the key of an incident may have after that of its first finding.
 var keySuffix = regexp.MustCompile(`(\+\d+)?(/\d+)?$`)
 
-// hasReturned reports whether a problem that has the key of an ended incident has begun since.
+// hasReturned reports whether a problem that has the key of an ended incident has begun since, and has not ended.
 func (t *tracker) hasReturned(in *incident) bool {
 	keys := []string{in.Key, keySuffix.ReplaceAllString(in.Key, "")}
 	for _, e := range t.entries {
-		if e.present && e.first.After(in.Ended) && slices.Contains(keys, limitKey(e.key)) {
+		if (!e.present && e.incident == nil) || !e.first.After(in.Ended) {
+			continue
+		}
+		if slices.Contains(keys, limitKey(e.key)) || slices.Contains(keys, limitKey(e.id)) { // a restored outage only has its key in its ID
 			return true
 		}
 	}
