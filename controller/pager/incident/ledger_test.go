@@ -119,3 +119,17 @@ func TestWhatADeletionEnds(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestRemovedSinkDoesNotOccupyAKeyForever(t *testing.T) {
+	s := newSite(t)
+	s.run(60, allDown...)
+	s.d1.sink, s.d2.sink = "renamed", "renamed"
+	s.run(60)
+	s.now = s.now.Add(maxEndAge)
+	for range 2 {
+		s.sent = nil
+		s.run(60, allDown...)
+		s.run(600)
+		s.expect(webFails, webRecovers)
+	}
+}
