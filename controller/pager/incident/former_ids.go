@@ -7,8 +7,18 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-// idOf returns the ID of the finding that a watch observes.
-func idOf(w *watch) string { return cmp.Or(w.Finding, w.ID) }
+// idOf returns the ID of the finding that a watch observes. Release 0.10 gives the loss of a port the ID of the whole VIP, whose loss
+// must still page; until it is adopted, such a watch stands for an unknown port.
+func idOf(w *watch) string {
+	if w.Finding != "" {
+		return w.Finding
+	}
+	p := problem.Problem{Code: w.Code, VIP: w.VIP}
+	if p.Is(problem.PortDown, problem.NoListeners, problem.ClientsFailing) && parseLoss(w.ID) == (loss{objectOf(&p), true}) {
+		return lossOfPort(&p).key()
+	}
+	return w.ID
+}
 
 // formerID returns the ID that release 0.10 gives a problem of a finding. Its watches have no other.
 func (f *finding) formerID(p *problem.Problem) string {
@@ -30,21 +40,39 @@ func formerLoss(p *problem.Problem) loss {
 // adopt links the watches of earlier releases to the findings that they mean, and reports whether it has changed any. These keep their IDs,
 // so they also end correctly after a downgrade.
 func (l *ledger) adopt(findings []finding) (changed bool) {
-	var byID map[string][]*finding
-	for _, in := range l.incidents {
-		for i, w := range in.Problems {
-			if w.Finding != "" {
-				continue
-			}
-			if byID == nil {
-				byID = byFormerID(findings)
-			}
-			if f := meantBy(&w, byID[w.ID]); f != nil {
-				in.Problems, changed = slices.Clone(in.Problems), true
-				in.Problems[i].Finding = f.id
+	var waiting []*incident
+	watched := make(map[string]bool)
+	for _, in := range l.open() {
+		for i := range in.Problems {
+			watched[in.Problems[i].Finding] = true
+		}
+		if slices.ContainsFunc(in.Problems, func(w watch) bool { return w.Finding == "" }) {
+			in.Problems, waiting = slices.Clone(in.Problems), append(waiting, in)
+		}
+	}
+	if len(waiting) == 0 {
+		return false
+	}
+	byID := byFormerID(findings)
+	link := func(fits func(*incident, *finding) bool) {
+		for _, in := range waiting {
+			for i := range in.Problems {
+				w := &in.Problems[i]
+				if w.Finding != "" {
+					continue
+				}
+				candidates := slices.DeleteFunc(slices.Clone(byID[w.ID]), func(f *finding) bool { return !fits(in, f) })
+				if f := meantBy(w, candidates); f != nil {
+					w.Finding, watched[f.id], changed = f.id, true, true
+				}
 			}
 		}
 	}
+	// The outages of several ports have one former ID. Each belongs to the incident that is named after it, or otherwise to any one.
+	link(func(in *incident, f *finding) bool {
+		return !watched[f.id] && f.id == keySuffix.ReplaceAllString(in.Key, "")
+	})
+	link(func(_ *incident, f *finding) bool { return !watched[f.id] || !f.loss.isPort() })
 	return changed
 }
 

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"regexp"
 	"slices"
 	"testing"
 
@@ -44,4 +45,29 @@ func TestWatchesHaveTheIDsOf010(t *testing.T) {
 	if want := []string{"outage/vip/10.0.0.100", "server server_down mx1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// Release 0.10 drops the fields that distinguish the watches of two ports.
+func TestTwoPortsKeepTheirIncidentsThrough010(t *testing.T) {
+	noWeb := problem.PortDown.New(problem.Details{VIP: webVIP, Port: 80, WholePort: true})
+	s := newSite(t)
+	s.run(60, noMail)
+	s.run(60, noMail, noWeb)
+	s.sent = nil
+	for _, d := range []*director{s.d1, s.d2} {
+		s.start(d, regexp.MustCompile(`,"(finding|port)":[^,}]*`).ReplaceAll(encodeFile(d.record()), nil))
+		d.published = nil
+	}
+	s.run(60, noMail, noWeb)
+	s.expect()
+	s.run(60, noMail)
+	s.expect("d1 resolved outage/port/10.0.0.100:80")
+}
+
+func TestAbsentProblemOf010HidesNoLargerLoss(t *testing.T) {
+	s := newSite(t)
+	s.start(s.d1, []byte(fileOf010))
+	s.start(s.d2, []byte(fileOf010))
+	s.run(60, vipDown(webVIP), down("mx1"))
+	s.expect("d1 open outage/vip/10.0.0.100/2")
 }
