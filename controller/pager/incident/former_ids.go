@@ -8,7 +8,7 @@ import (
 )
 
 // idOf returns the ID of the finding that a watch observes. Release 0.10 gives the loss of a port the ID of the whole VIP, whose loss
-// must still page; until it is adopted, such a watch stands for an unknown port.
+// must still page; until it is adopted, such a watch represents an unknown port.
 func idOf(w *watch) string {
 	if w.Finding != "" {
 		return w.Finding

@@ -14,7 +14,7 @@ import (
 
 const firstPort = 80
 
-// ladder has the losses at one port of a VIP, the smallest first. The last one is that of the VIP.
+// ladder has the losses at one port of a VIP, the smallest first. The last one is the loss of the VIP.
 type ladder struct {
 	vip   string
 	steps []problem.Problem

@@ -337,7 +337,7 @@ func (t *tracker) isPresent(l loss) bool {
 	return e != nil && e.present
 }
 
-// keySuffix is what the key of an incident may have after that of its first finding.
+// keySuffix is what the key of an incident may have after the key of its first finding.
 var keySuffix = regexp.MustCompile(`(\+\d+)?(/\d+)?$`)
 
 // hasReturned reports whether a problem that has the key of an ended incident has begun since, and has not ended.
