@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
 
 // A change keeps its version when another director becomes active, so that it stays valid for --if-version.
@@ -28,7 +29,8 @@ func TestVersionsAreStable(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	d := joined(t, dir, "director: {interface: lo}\ncluster: {name: d1, key_file: key, voters: [{name: d1, address: 127.0.0.1}]}\n")
+	voters := "[{name: d1, address: " + nettest.Free(t).String() + "}]"
+	d := joined(t, dir, "director: {interface: lo}\ncluster: {name: d1, key_file: key, voters: "+voters+"}\n")
 	const want = "3.1"
 	if got := d.Document().Version; got != want {
 		t.Errorf("the specification has version %s, want %s", got, want)

@@ -145,6 +145,7 @@ func TestTakes(t *testing.T) {
 // The documentation lists every kind with its default, and its example is valid.
 func TestManual(t *testing.T) {
 	_, section, _ := strings.Cut(filetest.Read(t, "../../../docs/monitoring.md"), "\n## Notifications\n")
+	section, _, _ = strings.Cut(section, "\n### ")
 	byDefault := make(map[string]string)
 	var example []string
 	for line := range strings.Lines(section) {
