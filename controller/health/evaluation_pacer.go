@@ -8,7 +8,7 @@ const (
 	// pausePerServer is the pause that a long series of evaluations takes for each real server, up to maxEvaluationPause. An evaluation
 	// makes all directors read and compare the kernel's entries of its services.
 	pausePerServer     = 400 * time.Microsecond
-	maxEvaluationPause = 400 * time.Millisecond
+	maxEvaluationPause = 200 * time.Millisecond
 	// evaluationBurst is the number of evaluations that may follow each other at the minimum pause. The failure of one server takes fewer.
 	evaluationBurst = 8
 )
