@@ -88,8 +88,11 @@ func (s *Site) checkReported(r *report) {
 // servesRequests reports whether a live distributor other than except completes the requests to a pool.
 func (s *Site) servesRequests(pool, except string) bool {
 	return slices.ContainsFunc(s.Cluster.Members, func(m api.Member) bool {
-		return m.Name != except && m.State == alive && m.Distributor != nil && m.Distributor.Requests[pool] > 0 &&
-			!slices.ContainsFunc(m.Distributor.PoolStates, func(p gossip.PoolState) bool { return p.Name == pool && p.Failing })
+		if m.Name == except || m.State != alive || m.Distributor == nil {
+			return false
+		}
+		fails := slices.ContainsFunc(m.Distributor.PoolStates, func(p gossip.PoolState) bool { return p.Name == pool && p.Failing })
+		return m.Distributor.Requests[pool] > 0 && !fails
 	})
 }
 

@@ -143,7 +143,8 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		if errors.As(err, &u) {
 			err = u.Err // the URL may contain a secret
 		}
-		if err = secrets.HideInError(err, w.secrets()...); begun.Load() {
+		err = secrets.HideInError(err, w.secrets()...)
+		if begun.Load() {
 			return &unconfirmedError{err}
 		}
 		return err

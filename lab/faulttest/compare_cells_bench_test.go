@@ -55,7 +55,8 @@ func (c *cell) uses(d *disturbance) bool {
 // mustPage reports whether a step of the cell needs a page of its own.
 func (c *cell) mustPage(i int) bool {
 	lasts := c.steps[i].length == forGood || c.steps[i].length >= pagedOutage
-	return !c.routine && lasts && (i == 0 || (c.worsens && i == len(c.steps)-1))
+	isLargerLoss := i == 0 || (c.worsens && i == len(c.steps)-1)
+	return !c.routine && lasts && isLargerLoss
 }
 
 // needsWholeSite reports whether other cells would be disturbed in the same run, or could be mistaken for this one by the pager.

@@ -26,7 +26,9 @@ func TestPausesGrowWhileAMessageMayHaveArrived(t *testing.T) {
 		s := newSite(t)
 		s.d2.sink, s.d1.doubtful = "", true
 		s.run(c.seconds, c.problems...)
-		if got := s.pauses(); len(got) > 15 || got[0] > 5*time.Second || !slices.IsSorted(got) || slices.Max(got) != c.longest {
+		got := s.pauses()
+		grow := got[0] <= 5*time.Second && slices.IsSorted(got) && slices.Max(got) == c.longest
+		if len(got) > 15 || !grow {
 			t.Errorf("the pauses are %v, and should grow to %s", got, c.longest)
 		}
 		s.run(600)

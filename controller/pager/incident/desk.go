@@ -145,7 +145,8 @@ func (d *desk) delay(sink string, in *incident) time.Duration {
 // holds implements [schedule].
 func (d *desk) holds(in *incident, now time.Time) bool {
 	starting := now.Sub(d.restored) < maxHeldAtStart
-	return !in.IsOpen() && now.Sub(in.Ended) < maxHeld && (starting || d.tracker.hasReturned(in))
+	mayWait := !in.IsOpen() && now.Sub(in.Ended) < maxHeld
+	return mayWait && (starting || d.tracker.hasReturned(in))
 }
 
 // record returns what this director publishes and stores.

@@ -73,7 +73,8 @@ func occupiesKey(in *incident, now time.Time) bool {
 	awaitsEnd := func(r receipt) bool {
 		return r.Open && slices.Contains(in.Audience, r.Sink) && !slices.Contains(in.Delivered, r.Sink)
 	}
-	return in.IsOpen() || in.Ended.Equal(now) || (now.Sub(in.Ended) <= maxEndAge && slices.ContainsFunc(in.Receipts, awaitsEnd))
+	endIsOwed := now.Sub(in.Ended) <= maxEndAge && slices.ContainsFunc(in.Receipts, awaitsEnd)
+	return in.IsOpen() || in.Ended.Equal(now) || endIsOwed
 }
 
 // revise marks an incident as changed.

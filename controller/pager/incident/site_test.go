@@ -213,7 +213,8 @@ func (s *site) step(d, other *director, survey Site) {
 		default:
 			d.mayWork = s.now
 		}
-		if e.Director = d.name; !d.rejected {
+		e.Director = d.name
+		if !d.rejected {
 			s.sent = append(s.sent, e)
 		}
 		d.courier.finished(d.sink, e.Mark.(incident), outcome, s.now)

@@ -74,7 +74,8 @@ func parseTradeOff(line string) (t TradeOff, err error) {
 // Accepting returns a trade-off that allows a value in a cell, or nil.
 func (list TradeOffs) Accepting(pair Pair, cell string, m Measure, value float64) *TradeOff {
 	for i, t := range list {
-		concerned := t.Pair == pair && (t.Measure == m || t.Measure == m.kind()) && t.Cells.MatchString(cell)
+		isNamed := t.Measure == m || t.Measure == m.kind()
+		concerned := t.Pair == pair && isNamed && t.Cells.MatchString(cell)
 		if concerned && value <= t.Worst {
 			return &list[i]
 		}

@@ -187,7 +187,8 @@ func (s *ruleset) addBan(t *table, a attributes) bool {
 	r, updates := decodeRule(a)
 	ban, matches := r.isBan(t.family)
 	c := t.chains[a.text(unix.NFTA_RULE_CHAIN)]
-	if !ban || len(updates) > 0 || t.handles[r.handle] || c == nil {
+	onlyBans := ban && len(updates) == 0
+	if !onlyBans || t.handles[r.handle] || c == nil {
 		return false
 	}
 	if matches && !c.hasBans {
