@@ -53,9 +53,10 @@ func (s *Site) record(ctx context.Context) {
 		reading, cancel := context.WithTimeout(ctx, trends.Step)
 		rows, err := s.Charts.Rows(reading)
 		cancel()
-		if err == nil { // otherwise the charts have a gap
-			s.trends.Add(time.Now(), rows)
+		if err != nil {
+			rows = nil // a gap
 		}
+		s.trends.Add(time.Now(), rows)
 		s.recordMarks()
 		took := time.Since(began)
 		t.Reset(max(trends.Step-took, min(chartShare*took, maxChartPause-took), minChartShare*took))

@@ -97,8 +97,8 @@ func New(columns []Column, now time.Time) *Recorder {
 	return &Recorder{columns: columns, start: now, rows: make(map[string]*series), counters: make(map[string]*counters)}
 }
 
-// Add records the values at a time, by row name. The row "" is the whole daemon; its rates are the sums of the other rows' rates, if there
-// are any. If the step was already recorded, the values are ignored.
+// Add records the values at a time, by row name; a row that is missing gets a gap. The row "" is the whole daemon; its rates are the sums
+// of the other rows' rates, if there are any. If the step was already recorded, the values are ignored.
 func (r *Recorder) Add(now time.Time, rows map[string]Row) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,23 +107,26 @@ func (r *Recorder) Add(now time.Time, rows map[string]Row) {
 		return
 	}
 	r.skip(step)
-	total := make([]float64, len(r.columns))
+	var total []float64                                   // of the rows that have an earlier reading; NaN if one of their rates is unknown
 	for _, name := range slices.Sorted(maps.Keys(rows)) { // if there are too many, the first ones have charts
-		values := r.rates(name, rows[name], now, step)
 		if name == "" {
 			continue
 		}
-		for i, v := range values {
-			if r.columns[i].Kind == Counter && !math.IsNaN(v) {
-				total[i] += v
-			}
-		}
+		isNew := r.counters[name] == nil
+		values := r.rates(name, rows[name], now, step)
 		r.keep(name, values, step)
+		if !isNew {
+			total = addValues(total, values)
+		}
 	}
 	if whole, ok := rows[""]; ok {
 		values := r.rates("", whole, now, step)
 		for i := range values {
-			if r.columns[i].Kind == Counter && len(rows) > 1 {
+			switch {
+			case r.columns[i].Kind != Counter || len(rows) == 1:
+			case total == nil:
+				values[i] = math.NaN()
+			default:
 				values[i] = total[i]
 			}
 		}
@@ -131,6 +134,17 @@ func (r *Recorder) Add(now time.Time, rows map[string]Row) {
 	}
 	r.steps = step + 1
 	r.forget(step)
+}
+
+// addValues adds values to sum, which may be nil, and returns it.
+func addValues(sum, values []float64) []float64 {
+	if sum == nil {
+		return slices.Clone(values)
+	}
+	for i, v := range values {
+		sum[i] += v
+	}
+	return sum
 }
 
 // skip clears the outdated values of the rings, for the steps up to and including the given one.
@@ -197,7 +211,7 @@ func (r *Recorder) keep(name string, values []float64, step int) {
 	}
 	first := step
 	if step-s.seen <= maxFill+1 {
-		first = s.seen + 1
+		first = max(s.seen+1, r.steps) // only the steps without a call of Add
 	}
 	for k := first; k <= step; k++ {
 		s.add(r.columns, values, k)

@@ -140,3 +140,28 @@ func TestNumbersAreShort(t *testing.T) {
 		t.Errorf("%s, %v, want %s", b, err, want)
 	}
 }
+
+// A rate that is unknown is a gap in the total too, and not a dip. A new service does not interrupt the total.
+func TestTotalHasGapsInsteadOfDips(t *testing.T) {
+	start := time.Now()
+	r := New(columns, start)
+	for i, counts := range []map[string]float64{
+		{"web": 5000, "shop": 0}, // the daemon has started, and the kernel has kept its counters
+		{"web": 6000, "shop": 100},
+		{"web": 7000, "shop": 200, "new": 0},
+		{"web": 0, "shop": 300, "new": 0}, // a reset
+		{"web": 1000, "shop": 400, "new": 0},
+		nil, // the daemon cannot read its table
+		{"web": 3000, "shop": 600, "new": 0},
+	} {
+		rows := make(map[string]Row)
+		for name, n := range counts {
+			rows[name], rows[""] = Row{Values: []float64{n, 0, 0}}, Row{Values: []float64{0, 0, 0}}
+		}
+		r.Add(start.Add(time.Duration(i)*Step), rows)
+	}
+	v, _ := r.View("", false, start.Add(7*Step))
+	if got := v.Values[0]; fmt.Sprintf("%.0f", got[:6]) != "[NaN 110 110 NaN 110 NaN]" || got[6] < 109 {
+		t.Errorf("rates %v", got)
+	}
+}

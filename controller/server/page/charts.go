@@ -2,6 +2,7 @@ package page
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 
@@ -44,14 +45,15 @@ func charts(d *apiserver.Server) *web.Charts {
 // chartRows collects the values of each service, and the totals under "". A real server that is out of several services counts once.
 type chartRows struct {
 	rows                 map[string]trends.Row
-	out                  map[string]bool // names of real servers
+	out                  map[string]bool   // names of real servers
+	active               map[string]string // the active director of each service that has one
 	connections, slowest float64
 	done                 func(map[string]trends.Row)
 }
 
 // newChartRows returns an observer that calls done with the rows of all services.
 func newChartRows(done func(map[string]trends.Row)) siteview.ServiceObserver {
-	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), done: done}
+	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), active: make(map[string]string), done: done}
 }
 
 // Add implements [siteview.ServiceObserver].
@@ -69,12 +71,21 @@ func (c *chartRows) Add(s *api.Service) {
 	}
 	current := float64(s.Counts.Active + s.Counts.Inactive)
 	c.rows[s.Service] = trends.Row{Values: []float64{float64(s.Traffic.Connections), current, unserved, took}}
+	if s.Active != "" {
+		c.active[s.Service] = s.Active
+	}
 	c.connections += current
 	c.slowest = max(c.slowest, took)
 }
 
-// End implements [siteview.ServiceObserver].
+// End implements [siteview.ServiceObserver]. Without the counters of its active director, the traffic of a service is unknown, and not 0.
 func (c *chartRows) End(counted []string) {
+	for service, active := range c.active {
+		if !slices.Contains(counted, active) {
+			values := c.rows[service].Values
+			values[0], values[1], c.connections = math.NaN(), math.NaN(), math.NaN()
+		}
+	}
 	c.rows[""] = trends.Row{Values: []float64{0, c.connections, float64(len(c.out)), c.slowest}}
 	basis := strings.Join(counted, ",")
 	for name, row := range c.rows {

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -27,6 +28,19 @@ func TestChartRows(t *testing.T) {
 	for name, want := range map[string][]float64{"": {0, 8, 1, 0.5}, "TCP 192.0.2.10:80": {100, 7, 1, 0.002}, "TCP 192.0.2.10:443": {50, 1, 1, 0.5}} {
 		if got := rows[name]; !slices.Equal(got.Values, want) || got.Basis != "d1,d2" {
 			t.Errorf("%q: %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestChartsHaveAGapWithoutTheActiveDirector(t *testing.T) {
+	var rows map[string]trends.Row
+	observer := newChartRows(func(all map[string]trends.Row) { rows = all })
+	observer.Add(&api.Service{Service: "web", Active: "d1"})
+	observer.Add(&api.Service{Service: "shop", Active: "d2", Counts: api.Counts{Active: 3}})
+	observer.End([]string{"d2"})
+	for name, want := range map[string]string{"": "[0 NaN 0 0]", "web": "[NaN NaN 0 0]", "shop": "[0 3 0 0]"} {
+		if got := fmt.Sprint(rows[name].Values); got != want {
+			t.Errorf("%q: %s, want %s", name, got, want)
 		}
 	}
 }
