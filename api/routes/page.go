@@ -55,7 +55,8 @@ func DrainFromPage(ctx context.Context, b Balancer, who string, request json.Raw
 	if err != nil {
 		return nil, err
 	}
-	out := &PageResult{Title: "Drain " + q.Server + "?", Button: "Drain " + q.Server, Effects: expectedEffects(list, &q), Plan: PlanText(done)}
+	out := &PageResult{Title: "Drain " + q.Server + "?", Button: "Drain " + q.Server, Plan: PlanText(done),
+		Effects: expectedEffects(list, &q, done.Servers)}
 	if q.End {
 		out.Title, out.Button = "End the drain of "+q.Server+"?", "End the drain"
 	}
@@ -65,17 +66,20 @@ func DrainFromPage(ctx context.Context, b Balancer, who string, request json.Raw
 	return out, nil
 }
 
-// expectedEffects describes the effects of a drain, or of its end, on each service and pool.
-func expectedEffects(list *api.Services, q *admin.Drain) []string {
+// expectedEffects describes the effects of a drain, or of its end, on each service and pool. affected has the real servers of its dry run
+// as SERVICE/SERVER, which include the same host under other names.
+func expectedEffects(list *api.Services, q *admin.Drain, affected []string) []string {
 	out := []string{}
 	for _, s := range list.All() {
-		i := slices.IndexFunc(s.Servers, func(d api.Server) bool { return d.Name == q.Server })
-		switch {
-		case i < 0 || q.Service != "" && s.Name != q.Service:
-		case q.End:
-			out = append(out, s.Name+": "+describeUndrain(&s.Servers[i]))
-		default:
-			out = append(out, s.Name+": "+describeDrain(s.Servers, i))
+		for i := range s.Servers {
+			named := s.Servers[i].Name == q.Server && cmp.Or(q.Service, s.Name) == s.Name
+			switch {
+			case !named && !slices.Contains(affected, s.Name+"/"+s.Servers[i].Name):
+			case q.End:
+				out = append(out, s.Name+": "+describeUndrain(&s.Servers[i]))
+			default:
+				out = append(out, s.Name+": "+describeDrain(s.Servers, i))
+			}
 		}
 	}
 	return out

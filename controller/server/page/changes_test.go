@@ -46,7 +46,8 @@ func (d *recordingDirector) Services(context.Context) (*api.Services, error) {
 
 func (d *recordingDirector) LocalCluster(context.Context) (*api.Cluster, error) {
 	return &api.Cluster{Groups: []api.Group{{Name: "default", VIPs: []string{"192.0.2.10"}, Active: "d1"}},
-		Members: []api.Member{{Name: "d1", Role: "director"}, {Name: "d2", Role: "director", Behind: true}, {Name: "web1", Role: "realserver"}}}, nil
+		Members: []api.Member{{Name: "d1", Role: "director", State: "alive"}, {Name: "d2", Role: "director", State: "alive", Behind: true},
+			{Name: "web1", Role: "realserver"}}}, nil
 }
 
 func (d *recordingDirector) Change(_ context.Context, ch admin.Change, _ string) (*admin.Changed, error) {
@@ -61,12 +62,10 @@ func (d *recordingDirector) Change(_ context.Context, ch admin.Change, _ string)
 }
 
 func (d *recordingDirector) RollBack(ctx context.Context, q admin.Revert) (*admin.Changed, error) {
-	out, err := d.Change(ctx, admin.Change{Content: "to " + cmp.Or(q.Version, "latest"), Who: q.Who, DryRun: q.DryRun,
-		IfVersion: q.IfVersion}, "")
-	if out != nil && q.Version == "" {
+	content := fmt.Sprintf("to %s, keep drains: %t", q.Version, q.KeepDrains)
+	out, err := d.Change(ctx, admin.Change{Content: content, Who: q.Who, DryRun: q.DryRun, IfVersion: q.IfVersion}, "")
+	if out != nil && !q.KeepDrains {
 		out.EndedDrains = []string{"web1"}
-	} else if out != nil {
-		out.Restored = q.Version
 	}
 	return out, err
 }
@@ -102,9 +101,9 @@ services:
 			"End the drain of 10.0.0.11?|web: 10.0.0.11 gets new connections again.", "Version 1.9",
 			"web/10.0.0.11, end: true"},
 		{`{"op": "promote", "node": "d2"}`, "Make d2 the active director?|192.0.2.10 moves from d1 to d2 within a second.|d2 HAS NOT SYNCHRONISED ALL CONNECTIONS", "d2 is active.", ""},
-		{`{"op": "rollback", "version": "1.1"}`, "Roll back the last change?|1.2: more servers, by anna, will no longer be in force.|VIPs " +
-			"and services return to their state of", "Version 1.9", "to 1.1"},
-		{`{"op": "rollback", "version": "1.1", "undo": "1.2"}`, "last change?|The drain of web1 will end.", "Version 1.9", "to latest"},
+		{`{"op": "rollback", "version": "1.1"}`, "Roll back the last change?|1.2: more servers, by anna, will no longer be in force.|" +
+			"The drain of web1 will end.|VIPs and services return to their state of version 1.1.", "Version 1.9", "to 1.1, keep drains: false"},
+		{`{"op": "rollback", "undo": "1.2"}`, "by anna, will no longer be in force.|VIPs", "Version 1.9", "to 1.1, keep drains: true"},
 		{`{"op": "rollback", "version": "1.2"}`, `error: "1.2" is not an earlier version`, "", ""},
 		{`{"op": "promote", "node": "web1"}`, `error: there is no director "web1"`, "", ""},
 		{`{"op": "drain", "service": "web"}`, "error: server is required", "", ""},
