@@ -105,6 +105,8 @@ type Group struct {
 	Rivals       []Rival  `json:"rivals,omitempty"`
 	// Successors are the directors that could take over, the best first. A planned handover chooses the first.
 	Successors []string `json:"successors,omitempty"`
+	// ActiveSince is when Active became active, on that director's clock; zero if unknown.
+	ActiveSince time.Time `json:"active_since,omitzero"`
 	// VacantSince is when the reporting director noticed that no director is active; zero if one is.
 	VacantSince time.Time `json:"vacant_since,omitzero"`
 	// Moving is set for [MoveTime] after the reporting director has become active, or has begun to hand the group over.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/internal/admin"
 )
@@ -46,6 +47,26 @@ func TestFaultyConditions(t *testing.T) {
 	for c, want := range map[Condition]bool{Serving: false, Kept: true, Failed: true, Withdrawn: false, Idle: false, Waiting: false} {
 		if c.Faulty() != want {
 			t.Errorf("%s: got %t", c, !want)
+		}
+	}
+}
+
+// A server that fails in the table has not been failing since it was added.
+func TestConditionSince(t *testing.T) {
+	added, failed := new(time.Unix(100, 0)), new(time.Unix(900, 0))
+	for name, tc := range map[string]struct {
+		health  string
+		reasons []Reason
+		want    *time.Time
+	}{
+		"serving":     {"up", nil, added},
+		"panic mode":  {"down", []Reason{{Source: "gossip", Since: added}, {Source: "check", Since: failed}}, failed},
+		"lost agent":  {"up", []Reason{{Source: "check", Since: added}, {Code: ReasonUnmonitored, Since: failed}}, failed},
+		"unreachable": {"", []Reason{{Code: ReasonUnreachable}}, nil},
+	} {
+		d := Server{State: admin.In, Since: added, Health: tc.health, Reasons: tc.reasons}
+		if got := d.ConditionSince(); got != tc.want {
+			t.Errorf("%s: since %v, want %v", name, got, tc.want)
 		}
 	}
 }

@@ -209,8 +209,8 @@ func undrainOf(s *api.Service) string {
 
 func failureOf(s *api.Service, d *api.Server) problem.Details {
 	p := problem.Details{Service: s.Name, Server: d.Name, Text: fmt.Sprintf("real server %s of %s is out", d.Name, s.Name)}
-	if d.Since != nil {
-		p.Since = *d.Since
+	if since := d.ConditionSince(); since != nil {
+		p.Since = *since
 	}
 	if len(d.Reasons) > 0 {
 		p.Cause, p.Fix = d.Reasons[0].Text, d.Reasons[0].Change

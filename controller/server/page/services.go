@@ -32,6 +32,7 @@ func (l *serviceList) get(ctx context.Context) (any, error) {
 	}
 	b = appendJSON(append(closeList(b), `,"when":`...), routes.AdjustTimes(head.When))
 	b = appendJSON(append(b, `,"counted":`...), head.Counted)
+	b = appendJSON(append(b, `,"missing":`...), head.Missing)
 	l.size = len(b) + 1
 	return web.Encoded(append(b, '}')), nil
 }
@@ -67,8 +68,8 @@ func appendServer(b []byte, d *api.Server) []byte {
 	b = appendNumber(b, `,"counts":{"active":`, d.Counts.Active)
 	b = appendNumber(b, `,"inactive":`, d.Counts.Inactive)
 	b = append(appendNumber(b, `},"traffic":{"connections":`, d.Traffic.Connections), '}')
-	if d.Since != nil {
-		b = appendTime(b, `,"since":`, *d.Since)
+	if since := d.ConditionSince(); since != nil { // the page shows the condition, and not the state
+		b = appendTime(b, `,"since":`, *since)
 	}
 	if d.Drain != nil {
 		b = appendJSON(append(b, `,"drain":`...), d.Drain)

@@ -101,6 +101,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 		role, since, _ := d.Roles.Of(name)
 		g := groupOf(&st, o, role.Why, since, lease.Now())
 		g.Active = cmp.Or(g.Active, active[name])
+		g.ActiveSince = s.activeSince(&g)
 		g.Moving = !o.Standalone && isMoving(&st, len(f.Spec.VIPs), lease.Now())
 		g.Successors = d.Standings.Ranking(name, g.Active)
 		if !g.Eligible {
@@ -136,6 +137,19 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 	s.onsets.Mark(out.Problems, time.Now())
 	out.Warnings = problem.Texts(out.Problems)
 	return out, nil
+}
+
+// activeSince returns [api.Group].ActiveSince.
+func (s *Reader) activeSince(g *api.Group) time.Time {
+	if g.Role == election.Active.String() {
+		return g.Since
+	}
+	for name, d := range gossip.DirectorRecord.Alive(s.director.Node) {
+		if name == g.Active {
+			return d.Activations[g.Name].Since
+		}
+	}
+	return time.Time{}
 }
 
 // awaitsPromotion reports whether a director could take a group once its host has the role that a tracker selects.

@@ -317,7 +317,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	}
 	unreachable := member && a.state == cluster.Failed.String()
 	if unreachable && len(svc.Checks) == 0 && d.State == admin.In {
-		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored,
+		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored, Since: new(a.since),
 			Text:   "it still gets connections although its agent is unreachable, because the service has no checks",
 			Change: "add checks to the service, or take it out: drover server drain " + quoting.Shell(a.name)})
 	}
