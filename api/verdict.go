@@ -14,6 +14,7 @@ const (
 	ReasonIdle        = "idle"        // a check assigns the server weight 0, or it is a replica of a single writer
 	ReasonOtherRole   = "other_role"  // a check selects a role, and the server has another one
 	ReasonLeft        = "left"        // the server's agent has left the cluster
+	ReasonDrained     = "drained"     // a command has drained the server in the pools of distributors
 	ReasonOldPath     = "old_path"    // the server stays on its old forwarding, tunnel or port, because a probe of the new one has failed
 	ReasonChangesPath = "path_change" // the server's new path is being probed, or its old one still has connections
 )

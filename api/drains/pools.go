@@ -46,7 +46,8 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 	m := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == server && m.Agent != nil })
 	switch {
 	case slices.Contains(drained, server):
-		why := []api.Reason{{Source: "specification", Text: "it is drained", Change: "drover server undrain " + quoting.Shell(server)}}
+		why := []api.Reason{{Source: "specification", Code: api.ReasonDrained, Text: "it is drained",
+			Change: "drover server undrain " + quoting.Shell(server)}}
 		if n, sessions := remainingWork(members, []string{server}); n > 0 || !sessions.IsZero() {
 			return admin.Draining, why
 		}
@@ -88,15 +89,20 @@ func outAt(members []api.Member, server string) (why []api.Reason, atAll bool) {
 		{"off", "its agent or the active director reports it as down"},
 	} {
 		var at []string
+		failure := "" // the error of a check, on the first distributor that announces one
 		for _, m := range members {
 			if m.Distributor != nil && m.State == "alive" && stateAt(m.Distributor, server) == x.state {
-				at = append(at, m.Name)
+				at, failure = append(at, m.Name), cmp.Or(failure, m.Distributor.Failures[server])
 			}
 		}
 		all += len(at)
 		if len(at) > 0 && x.why != "" {
 			n += len(at)
-			why = append(why, api.Reason{Source: "distributor", Text: x.why + " at " + strings.Join(at, ", ")})
+			text := x.why + " at " + strings.Join(at, ", ")
+			if failure != "" {
+				text += ": " + failure
+			}
+			why = append(why, api.Reason{Source: "distributor", Text: text})
 		}
 	}
 	return why, n > 0 && n == all

@@ -16,7 +16,6 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/phrase"
 	"github.com/drover-lb/drover/internal/problem"
-	"github.com/drover-lb/drover/internal/quoting"
 )
 
 // Site is everything that a director knows about its site.
@@ -108,33 +107,6 @@ func Sentence(p *problem.Problem) string {
 		return p.Text
 	}
 	return p.Text + ": " + p.Cause
-}
-
-// restoreServers is the fix for a service or a pool whose real servers are out of service for any reason.
-func restoreServers(name string) string {
-	return "restore its real servers; drover explain " + quoting.Shell(name) + " shows why they are out"
-}
-
-// FixOf returns what to do about a problem; "" if that is unknown. It completes the fixes that only say where to look, or are missing.
-func FixOf(p *problem.Problem) string {
-	switch vague := p.Fix == "" || p.Fix == api.SeeChecks; {
-	case vague && p.Is(problem.PoolImpaired) && p.Server != "":
-		return fmt.Sprintf("repair %s (see drover explain %s), or run drover server drain %s", p.Server, quoting.Shell(p.Pool),
-			quoting.Shell(p.Server))
-	case vague && p.Is(problem.ServerDown):
-		return fmt.Sprintf("repair %s (see drover checks), or run drover server drain %[1]s", p.Server)
-	case p.Fix != "":
-		return p.Fix
-	case p.Is(problem.ServiceDown, problem.NoRedundancy) && p.Service != "":
-		return restoreServers(p.Service)
-	case p.Is(problem.RouterDown):
-		return "check the link to the router, and the BGP settings on both sides"
-	case p.Is(problem.VIPNotReady):
-		return "run drover doctor"
-	case p.Is(problem.StandbyUnavailable, problem.TrackerFails) && p.Node != "":
-		return "remove the cause on " + p.Node + "; drover doctor there checks the host"
-	}
-	return ""
 }
 
 // InTables reports whether a problem only repeats the state of a real server, and needs no fix.

@@ -7,12 +7,14 @@ import (
 	"net/http"
 
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/server/apiserver"
 	"github.com/drover-lb/drover/controller/server/siteview"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
 )
@@ -29,7 +31,14 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 			// Without the drains of all directors: collecting them takes seconds while a director fails.
 			part("cluster", d.View.ClusterWithoutChecks),
 			{Name: "services", Get: (&serviceList{poller: poller}).get},
-			part("verdict", poller.Verdict),
+			part("pools", d.View.Pools),
+			part("verdict", func(ctx context.Context) (*admin.Verdict, error) {
+				v, err := poller.Verdict(ctx)
+				if err != nil {
+					return nil, err
+				}
+				return verdict.WithFixes(v), nil
+			}),
 			part("routing", func(ctx context.Context) (*gossip.Routing, error) { return d.View.Routing(ctx), nil }),
 			{Name: "events", Get: (&eventList{after: d.EventsAfter}).get, Urgent: true},
 			part("history", d.History),

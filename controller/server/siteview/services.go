@@ -39,19 +39,30 @@ func (s *Reader) StreamServices(ctx context.Context, q api.ServiceQuery) (head *
 	if err == nil && q.Brief {
 		head.Verdict = s.verdictOf(ctx, list)
 	}
-	d := &s.director.Specification.Written().Spec.Distribution
-	if err != nil || len(d.PoolConfigs()) == 0 {
-		return head, each, err
+	if err == nil {
+		head.Pools, err = s.Pools(ctx)
 	}
-	cluster, err := s.ClusterWithoutChecks(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	head.Pools = drains.Pools(d.PoolConfigs(), d.Drained, cluster.Members)
-	for _, p := range s.reported() {
-		verdict.Annotate(head.Pools, &p.Problem)
-	}
 	return head, each, nil
+}
+
+// Pools returns the state of the distributors' pools in the specification; nil if it has none.
+func (s *Reader) Pools(ctx context.Context) ([]api.Service, error) {
+	d := &s.director.Specification.Written().Spec.Distribution
+	if len(d.PoolConfigs()) == 0 {
+		return nil, nil
+	}
+	cluster, err := s.ClusterWithoutChecks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pools := drains.Pools(d.PoolConfigs(), d.Drained, cluster.Members)
+	for _, p := range s.reported() {
+		verdict.Annotate(pools, &p.Problem)
+	}
+	return pools, nil
 }
 
 // ServicesWithoutPools returns the state of the IPVS services. With [NoPeers], it has the weights and counters of this director.
