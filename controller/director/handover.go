@@ -182,7 +182,7 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 	if x, ok := r.node.Member(node); !ok || x.State != cluster.Alive {
 		state := "was never seen by " + r.o.Name
 		if ok {
-			state = fmt.Sprintf("is %s since %s", x.State, x.Since.Format(time.DateTime))
+			state = fmt.Sprintf("is %s since %s", x.State, x.Since.UTC().Format(time.DateTime+" MST"))
 		}
 		return fmt.Errorf("director %s %s", node, state)
 	}

@@ -29,7 +29,7 @@ func (d *Director) problems() []problem.Problem {
 			continue // it may have been removed for good
 		}
 		out = append(out, problem.Remark.Newf("the file of %s differs in voters, groups, mode or lease (noticed %s): "+
-			"votes between it and this director are ignored", peer, when.Format(time.DateTime)))
+			"votes between it and this director are ignored", peer, when.UTC().Format(time.DateTime+" MST")))
 	}
 	for _, name := range d.peers.Membership().Foreign {
 		out = append(out, problem.Remark.New(problem.Details{Text: peers.ForeignWarning(name)}))
