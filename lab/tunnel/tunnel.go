@@ -83,7 +83,7 @@ func config() *yamux.Config {
 
 // OverLine returns a Dial for the hosts of the lab at the other end of a serial line, where [Serve] must run.
 func OverLine(line io.ReadWriteCloser) (Dial, error) {
-	s, err := yamux.Client(line, config())
+	s, err := yamux.Client(paceHost(line), config())
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,11 @@ func OverLine(line io.ReadWriteCloser) (Dial, error) {
 
 // Serve forwards connections from a serial line to the hosts of this lab, until ctx or the line ends.
 func Serve(ctx context.Context, line io.ReadWriteCloser, dial Dial) error {
-	s, err := yamux.Server(line, config())
+	paced, err := paceGuest(line)
+	if err != nil {
+		return err
+	}
+	s, err := yamux.Server(paced, config())
 	if err != nil {
 		return err
 	}
