@@ -46,19 +46,20 @@ func charts(d *apiserver.Server) *web.Charts {
 type chartRows struct {
 	rows                 map[string]trends.Row
 	out                  map[string]bool   // names of real servers
-	active               map[string]string // the active director of each service that has one
+	active               map[string]string // the active director of each service that needs one; "" if none is known
 	connections, slowest float64
 	done                 func(map[string]trends.Row)
 }
 
 // newChartRows returns an observer that calls done with the rows of all services.
 func newChartRows(done func(map[string]trends.Row)) siteview.ServiceObserver {
-	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), active: make(map[string]string), done: done}
+	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), active: make(map[string]string),
+		slowest: math.NaN(), done: done}
 }
 
 // Add implements [siteview.ServiceObserver].
 func (c *chartRows) Add(s *api.Service) {
-	unserved, took := 0.0, 0.0
+	unserved, took := 0.0, math.NaN()
 	for i := range s.Servers {
 		r := &s.Servers[i]
 		if api.ConditionOf(r).Faulty() {
@@ -66,16 +67,24 @@ func (c *chartRows) Add(s *api.Service) {
 			c.out[r.Name] = true
 		}
 		if r.LastCheck != nil {
-			took = max(took, r.LastCheck.Took)
+			took = maxKnown(took, r.LastCheck.Took)
 		}
 	}
 	current := float64(s.Counts.Active + s.Counts.Inactive)
 	c.rows[s.Service] = trends.Row{Values: []float64{float64(s.Traffic.Connections), current, unserved, took}}
-	if s.Active != "" {
+	if s.Active != "" || s.State == api.Standby {
 		c.active[s.Service] = s.Active
 	}
 	c.connections += current
-	c.slowest = max(c.slowest, took)
+	c.slowest = maxKnown(c.slowest, took)
+}
+
+// maxKnown is like max, but ignores an argument that is NaN.
+func maxKnown(a, b float64) float64 {
+	if math.IsNaN(a) || b > a {
+		return b
+	}
+	return a
 }
 
 // End implements [siteview.ServiceObserver]. Without the counters of its active director, the traffic of a service is unknown, and not 0.
@@ -86,7 +95,11 @@ func (c *chartRows) End(counted []string) {
 			values[0], values[1], c.connections = math.NaN(), math.NaN(), math.NaN()
 		}
 	}
-	c.rows[""] = trends.Row{Values: []float64{0, c.connections, float64(len(c.out)), c.slowest}}
+	total := []float64{0, c.connections, float64(len(c.out)), c.slowest}
+	if len(c.rows) == 0 { // a director that has just started may not know its services yet
+		total[0], total[1] = math.NaN(), math.NaN()
+	}
+	c.rows[""] = trends.Row{Values: total}
 	basis := strings.Join(counted, ",")
 	for name, row := range c.rows {
 		row.Basis = basis

@@ -37,8 +37,10 @@ func TestChartsHaveAGapWithoutTheActiveDirector(t *testing.T) {
 	observer := newChartRows(func(all map[string]trends.Row) { rows = all })
 	observer.Add(&api.Service{Service: "web", Active: "d1"})
 	observer.Add(&api.Service{Service: "shop", Active: "d2", Counts: api.Counts{Active: 3}})
+	observer.Add(&api.Service{Service: "mail", State: api.Standby})
 	observer.End([]string{"d2"})
-	for name, want := range map[string]string{"": "[0 NaN 0 0]", "web": "[NaN NaN 0 0]", "shop": "[0 3 0 0]"} {
+	for name, want := range map[string]string{"": "[0 NaN 0 NaN]", "web": "[NaN NaN 0 NaN]", "shop": "[0 3 0 NaN]",
+		"mail": "[NaN NaN 0 NaN]"} {
 		if got := fmt.Sprint(rows[name].Values); got != want {
 			t.Errorf("%q: %s, want %s", name, got, want)
 		}
