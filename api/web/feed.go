@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -28,10 +29,11 @@ const (
 	// maxViewers is the limit of open pages, and maxViewersEach the limit per user, or per client address without users.
 	maxViewers     = 512
 	maxViewersEach = 64
-	// pulse is the maximum interval between messages to a viewer, so that both sides detect a lost connection.
-	pulse = 10 * time.Second
-	// rightsInterval is the interval at which a stream checks whether its viewer still has the same permissions.
-	rightsInterval = 2 * time.Second
+	// pulse is the interval of the messages with the daemon's time, by which both sides detect a lost connection. A stream also checks that
+	// often whether its viewer still has the same permissions.
+	pulse = 2 * time.Second
+	// overdue is the time without a response after which a part counts as failed, so that a page does not show its old state as live.
+	overdue = 8 * time.Second
 )
 
 // Part is a part of the daemon's state that the page shows.
@@ -93,7 +95,7 @@ func (f *feed) follow(ctx context.Context, i int) {
 			continue
 		}
 		began := time.Now()
-		b := f.ask(ctx, &f.parts[i])
+		b := f.askOrExpire(ctx, i)
 		if f.store(i, b) && f.parts[i].Urgent {
 			f.hurry(i)
 		}
@@ -125,6 +127,26 @@ func (f *feed) store(i int, b []byte) (changed bool) {
 	return true
 }
 
+// askOrExpire is like ask, but replaces the stored part with a failure while the response is overdue.
+func (f *feed) askOrExpire(ctx context.Context, i int) []byte {
+	expired := make(chan struct{})
+	t := time.AfterFunc(overdue, func() {
+		defer close(expired)
+		f.store(i, failedPart(http.StatusGatewayTimeout, fmt.Sprintf("no response within %.0f s", overdue.Seconds())))
+	})
+	b := f.ask(ctx, &f.parts[i])
+	if !t.Stop() {
+		<-expired
+	}
+	return b
+}
+
+// failedPart returns what a page receives instead of a part.
+func failedPart(status int, reason string) []byte {
+	b, _ := json.Marshal(map[string]any{"no_answer": reason, "status": status})
+	return b
+}
+
 // ask returns a response of the daemon on one line. If the request fails, the result is an object with the reason.
 func (f *feed) ask(ctx context.Context, p *Part) []byte {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -139,8 +161,7 @@ func (f *feed) ask(ctx context.Context, p *Part) []byte {
 	if json.Unmarshal(b, &reply) != nil || reply.Error == "" {
 		reply.Error = fmt.Sprintf("%s: status %d, %v", p.Name, status, err)
 	}
-	b, _ = json.Marshal(map[string]any{"no_answer": reply.Error, "status": status})
-	return b
+	return failedPart(status, reply.Error)
 }
 
 // read returns the JSON of a part on one line, or an object with an error, and the HTTP status.
@@ -211,8 +232,6 @@ func (f *feed) live(w http.ResponseWriter, r *http.Request, p person, first any)
 	sent := make([][]byte, len(f.parts))
 	t := time.NewTicker(pulse)
 	defer t.Stop()
-	rights := time.NewTicker(rightsInterval)
-	defer rights.Stop()
 	for p.still == nil || p.still() {
 		f.mu.Lock()
 		now, changed := append([][]byte(nil), f.latest...), f.changed
@@ -227,9 +246,8 @@ func (f *feed) live(w http.ResponseWriter, r *http.Request, p person, first any)
 		}
 		select {
 		case <-changed:
-		case <-rights.C:
 		case <-t.C:
-			if !send("pulse", []byte("0")) {
+			if !send("pulse", strconv.AppendInt(nil, time.Now().UnixMilli(), 10)) {
 				return
 			}
 		case <-r.Context().Done():

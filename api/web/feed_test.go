@@ -64,3 +64,32 @@ func TestFrequentEventsAreReadOncePerSecond(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// The last state of a part that hangs must not stay on the page, even if the part ignores its context.
+func TestOverduePartFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		states := make(chan string, 1)
+		f := newFeed(nil, []Part{{Name: "verdict", Get: func(context.Context) (any, error) { return <-states, nil }}})
+		f.viewers = 1
+		ctx, stop := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		expect := func(want string) {
+			t.Helper()
+			synctest.Wait()
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			if got := string(f.latest[0]); !strings.Contains(got, want) {
+				t.Errorf("the part is %s, want %s", got, want)
+			}
+		}
+		states <- "healthy"
+		f.start(ctx, &all)
+		expect("healthy")
+		time.Sleep(feedEvery + overdue)
+		expect(`"no_answer":"no response within 8 s"`)
+		states <- "degraded"
+		expect("degraded")
+		stop()
+		all.Wait()
+	})
+}

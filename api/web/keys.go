@@ -18,10 +18,26 @@ import (
 type person struct {
 	name     string // "": not authenticated
 	operator bool
+	login    loginMethod
 	// still reports whether the credentials of the request still grant these permissions. It is called during long responses; nil without
 	// users.
 	still func() bool
 }
+
+// loginMethod is how a user has logged in, which determines how a page logs out. It is empty for a client certificate.
+type loginMethod string
+
+const (
+	byLink  loginMethod = "link"
+	byToken loginMethod = "token"
+)
+
+const (
+	// basicChallenge makes a browser ask for a name and a token.
+	basicChallenge = `Basic realm="Drover: a name and its token", charset="UTF-8"`
+	// loggedOut is the name that replaces the credentials in a browser; see [withLogout].
+	loggedOut = "logged-out"
+)
 
 type personKey struct{}
 
@@ -87,17 +103,40 @@ func (k *keys) identify(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		u, err := k.authenticate(r)
 		if err != nil {
-			w.Header().Set("WWW-Authenticate", `Basic realm="Drover: a name and its token", charset="UTF-8"`)
+			if r.Header.Get("Sec-Fetch-Dest") != "empty" { // an open page explains the rejection, and the browser must not keep prompting
+				w.Header().Set("WWW-Authenticate", basicChallenge)
+			}
 			http.Error(w, "a client certificate or a token is required", http.StatusUnauthorized)
 			return
 		}
 		p := person{name: u.Name, operator: u.Role == access.Operator || u.Role == access.Admin, still: func() bool { return k.still(r, u) }}
+		if name, _, ok := r.BasicAuth(); ok && name == u.Name {
+			p.login = byToken
+		}
 		if !p.operator && u.Role != access.Viewer {
 			text := fmt.Sprintf("%s has the role %s, which has no access to the page and the metrics", u.Name, u.Grant())
 			http.Error(w, text, http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), personKey{}, p)))
+	})
+}
+
+// withLogout serves /logout. A script cannot delete the token that a browser has cached, but the browser replaces it with the next
+// credentials that are accepted for the same realm. So this path accepts only a name without any permissions.
+func withLogout(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/logout" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Cache-Control", "no-store")
+		if name, _, _ := r.BasicAuth(); name == loggedOut {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		w.Header().Set("WWW-Authenticate", basicChallenge)
+		w.WriteHeader(http.StatusUnauthorized)
 	})
 }
 

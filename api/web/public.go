@@ -21,7 +21,7 @@ func (s *Site) withPublic(files, full http.Handler) http.Handler {
 	public.Handle("GET /", files)
 	public.Handle("GET /metrics", s.Public.Metrics)
 	public.HandleFunc("GET /live", func(w http.ResponseWriter, r *http.Request) {
-		s.publicFeed.live(w, r, personOf(r), hello{Kind: s.Kind, Version: s.Version})
+		s.publicFeed.live(w, r, personOf(r), hello{Kind: s.Kind, Version: s.Version, ReadOnly: "This page is read-only."})
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.Header.Values(httpconf.PublicField)) > 0 {

@@ -96,6 +96,13 @@ func (s *sessions) person(token string) person {
 	return person{}
 }
 
+// end ends a session, if it exists.
+func (s *sessions) end(token string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.all, sha256.Sum256([]byte(token)))
+}
+
 // LoginLink returns the address of the page with a secret that opens an operator's session, once, in a browser on this host or through an
 // SSH tunnel. name appears in the history.
 func (s *Site) LoginLink(name string) (string, error) {
@@ -113,7 +120,7 @@ func (s *Site) LoginLink(name string) (string, error) {
 			return "http://" + at.String() + "/#login=" + secret, nil
 		}
 	}
-	return "", errors.New("login links require a page address on 127.0.0.1: set http: listen in the director's file")
+	return "", errors.New("login links require a page address on 127.0.0.1: set http: listen in this daemon's file")
 }
 
 // login handles POST /session. The request body is the secret of a link.
@@ -149,6 +156,7 @@ func (s *Site) withSession(next http.Handler) http.Handler {
 		if token := r.Header.Get(sessionHeader); token != "" && local(r) {
 			if p := s.sessions.person(token); p.name != "" {
 				access.AuditName(r.Context(), p.name)
+				p.login, p.still = byLink, func() bool { return s.sessions.person(token).name != "" }
 				r = r.WithContext(context.WithValue(r.Context(), personKey{}, p))
 			}
 		}
@@ -156,10 +164,10 @@ func (s *Site) withSession(next http.Handler) http.Handler {
 	})
 }
 
-// session handles GET /session: it returns the user of the request's session.
-func (s *Site) session(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"who": personOf(r).name})
+// logout handles DELETE /session.
+func (s *Site) logout(w http.ResponseWriter, r *http.Request) {
+	s.sessions.end(r.Header.Get(sessionHeader))
+	w.WriteHeader(http.StatusNoContent)
 }
 
 // local reports whether a request comes from this host, so that no other host can read it.

@@ -76,6 +76,13 @@ func TestSessions(t *testing.T) {
 		if _, status := open(here, link); status != 403 {
 			t.Errorf("a link works twice: %d", status)
 		}
+		ended, _ := open(here, newLink())
+		if status, _ := send(h, here, "DELETE", "/session", ended, ""); status != 204 || change(here, ended) != 403 {
+			t.Errorf("a session works after its logout, which had the status %d", status)
+		}
+		if got := change(here, token); got != 200 {
+			t.Errorf("the logout has ended another session: %d", got)
+		}
 		late := newLink()
 		time.Sleep(linkValid)
 		if _, status := open(here, late); status != 403 {

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/api/web/trends"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/access/origin"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
 	"github.com/drover-lb/drover/internal/textfile"
 )
@@ -34,9 +35,6 @@ const maxChange = 64 << 10
 // changeTimeout is the timeout of a change.
 const changeTimeout = 25 * time.Second
 
-// ErrOutcomeUnknown marks an error of [Options].Change after which the change may have been made.
-var ErrOutcomeUnknown = errors.New("the outcome of the change is unknown")
-
 // Options connect a site to its daemon.
 type Options struct {
 	Kind    string         // director or distributor
@@ -45,8 +43,10 @@ type Options struct {
 	Source  http.Handler   // handles requests for /metrics, /healthz and /readyz, and for Parts with a Path
 	Parts   []Part
 	// Change makes a change, or returns its effect if the request is a dry run. It is nil if changes are not supported. If the error has a
-	// method HTTPStatus, the response has that status.
+	// method HTTPStatus, the response has that status. An [admin.Error] also passes on its outcome.
 	Change func(ctx context.Context, who string, request json.RawMessage) (any, error)
+	// ReadOnly is the text that tells users where to make changes if Change is nil.
+	ReadOnly string
 	// API handles the requests below /v1/ at addresses with TLS, after their user has been authenticated. It must check the user's role.
 	// It is nil if the daemon has no API.
 	API    http.Handler
@@ -97,8 +97,12 @@ type hello struct {
 	Version string `json:"version"`
 	Host    string `json:"host,omitempty"`
 	Who     string `json:"who,omitempty"`
+	// Login is set if the user can log out.
+	Login loginMethod `json:"login,omitempty"`
 	// Operator is set if the user may make changes.
 	Operator bool `json:"operator"`
+	// ReadOnly is [Options].ReadOnly.
+	ReadOnly string `json:"read_only,omitempty"`
 	// Charts is set if GET /charts is available.
 	Charts bool `json:"charts,omitempty"`
 	// Change has the addresses where changes are possible, for pages where they are not.
@@ -116,7 +120,8 @@ func (s *Site) handler(o *httpconf.Options, keys *keys) http.Handler {
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) { s.Source.ServeHTTP(w, r) })
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, r *http.Request) {
 		p := personOf(r)
-		h := hello{Kind: s.Kind, Version: s.Version, Host: s.host, Who: p.name, Operator: p.operator && s.Change != nil, Charts: s.trends != nil}
+		h := hello{Kind: s.Kind, Version: s.Version, Host: s.host, Who: p.name, Login: p.login, Charts: s.trends != nil,
+			Operator: p.operator && s.Change != nil, ReadOnly: s.ReadOnly}
 		if o.TLS != nil && keys == nil && s.Change != nil {
 			for _, a := range o.TLS.Listen {
 				h.Change = append(h.Change, "https://"+a.String())
@@ -129,7 +134,7 @@ func (s *Site) handler(o *httpconf.Options, keys *keys) http.Handler {
 	}
 	mux.HandleFunc("POST /change", s.change)
 	if keys == nil && s.Change != nil {
-		mux.HandleFunc("GET /session", s.session)
+		mux.HandleFunc("DELETE /session", s.logout)
 		mux.HandleFunc("POST /session", s.login)
 	}
 
@@ -139,8 +144,11 @@ func (s *Site) handler(o *httpconf.Options, keys *keys) http.Handler {
 	} else {
 		h = s.withSession(h)
 	}
-	h = http.NewCrossOriginProtection().Handler(h)
-	return s.withProbes(s.Monitor.Audit(s.withAPI(o, keys, s.guard(o, h))))
+	h = s.Monitor.Audit(s.withAPI(o, keys, s.guard(o, http.NewCrossOriginProtection().Handler(h))))
+	if keys != nil {
+		h = withLogout(h)
+	}
+	return s.withProbes(h)
 }
 
 // withProbes passes /healthz and /readyz to the daemon. Supervisors and load balancers request them under any host name and without
@@ -198,7 +206,7 @@ func (s *Site) change(w http.ResponseWriter, r *http.Request) {
 		refuse(http.StatusNotFound, "changes are not supported here")
 		return
 	case p.name == "":
-		refuse(http.StatusForbidden, "log in first: run drover page on this director to get a link, or use an address of http: tls")
+		refuse(http.StatusForbidden, "log in first: run drover page on this %s to get a link, or use an address of http: tls", s.Kind)
 		return
 	case !p.operator:
 		refuse(http.StatusForbidden, "%s has read-only access", p.name)
@@ -222,8 +230,10 @@ func (s *Site) change(w http.ResponseWriter, r *http.Request) {
 	out, err := s.Change(ctx, p.name+"@"+from, body)
 	if err != nil {
 		failure := map[string]string{"error": err.Error()}
-		if errors.Is(err, ErrOutcomeUnknown) {
-			failure["outcome"] = "unknown"
+		if e, ok := errors.AsType[*admin.Error](err); ok && e.Outcome != "" {
+			failure["outcome"] = string(e.Outcome)
+		} else if ctx.Err() != nil {
+			failure["outcome"] = string(admin.Unknown)
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(statusOf(err))

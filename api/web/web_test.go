@@ -128,7 +128,7 @@ func TestPublicRequests(t *testing.T) {
 	for event := ""; len(got) < 3 && in.Scan(); {
 		if name, ok := strings.CutPrefix(in.Text(), "event: "); ok {
 			event = name
-		} else if text, ok := strings.CutPrefix(in.Text(), "data: "); ok {
+		} else if text, ok := strings.CutPrefix(in.Text(), "data: "); ok && event != "pulse" {
 			got[event] = text
 		}
 	}
