@@ -25,7 +25,7 @@ func (p *Pool) Status(now time.Duration) admin.BalanceStatus {
 		out.Servers = append(out.Servers, admin.BalanceServerStatus{
 			Name: c.Name, Address: c.Endpoint().String(), State: p.State(i, now), Weight: c.Weight, Active: p.Active(i),
 			Failures: s.failures.Load(), Backup: c.Backup, Since: time.Unix(0, s.changed.Load()), Requests: s.requests.Load(),
-			Sent: s.sent.Load(), Received: s.received.Load(), SessionsUntil: p.SessionsUntil(i),
+			Sent: s.sent.Load(), Received: s.received.Load(), SessionsUntil: p.SessionsUntil(i), ReportedDown: c.ReportedDown,
 		})
 	}
 	return out

@@ -31,6 +31,8 @@ type traffic struct {
 type reading struct {
 	at   time.Time
 	rows map[string]*counters
+	// accepted has the connections by "listener NAME". Listeners have no charts.
+	accepted map[string]uint64
 }
 
 type counters struct {
@@ -40,10 +42,11 @@ type counters struct {
 	down     float64
 }
 
-// recent has the latest rates and latency by row. Rows without requests are omitted.
+// recent has the latest rates and latency by row. Rows without requests are omitted. A listener only has its connections per second.
 type recent struct {
 	Seconds float64                     `json:"seconds"` // that they cover; 0 at the start
-	Rows    map[string][4]trends.Number `json:"rows"`    // requests and errors per second, then the median and 99th percentile in seconds
+	Until   time.Time                   `json:"until,omitzero"`
+	Rows    map[string][4]trends.Number `json:"rows"` // requests and errors per second, then the median and 99th percentile in seconds
 }
 
 func newTraffic(p *proxy.Proxy) *traffic {
@@ -72,7 +75,7 @@ func (t *traffic) charts() *web.Charts {
 
 // read returns the current counters. Those of a pool include the requests that its servers failed.
 func (t *traffic) read() reading {
-	out := reading{at: time.Now(), rows: make(map[string]*counters)}
+	out := reading{at: time.Now(), rows: make(map[string]*counters), accepted: make(map[string]uint64)}
 	all := new(counters)
 	out.rows[""] = all
 	totals := t.proxy.Stats().Read()
@@ -81,6 +84,9 @@ func (t *traffic) read() reading {
 		out.rows["route "+r.Name] = &counters{times: r.Times, errors: r.Classes[serverErrors], down: math.NaN()}
 		all.times.Merge(&r.Times)
 		all.errors += r.Classes[serverErrors]
+	}
+	for _, l := range totals.Listeners {
+		out.accepted["listener "+l.Name] = l.Accepted
 	}
 	for i := range totals.Pools {
 		p := &totals.Pools[i]
@@ -102,7 +108,7 @@ func (t *traffic) read() reading {
 			if r := answered[s.Name]; r != nil {
 				c.times, c.errors = r.Times, r.Classes[serverErrors]
 			}
-			if s.State == "down" || s.State == "failed" {
+			if s.State == "down" || s.State == "failed" || s.ReportedDown {
 				c.down, down[s.Address] = 1, true
 			}
 			pool.failures += c.failures
@@ -122,7 +128,7 @@ func (t *traffic) add(now reading) map[string]trends.Row {
 	}
 	before := t.readings[0]
 	seconds := now.at.Sub(before.at).Seconds()
-	latest := &recent{Seconds: seconds, Rows: make(map[string][4]trends.Number)}
+	latest := &recent{Seconds: seconds, Until: now.at, Rows: make(map[string][4]trends.Number)}
 	rows := make(map[string]trends.Row, len(now.rows))
 	for name, c := range now.rows {
 		values := []float64{math.NaN(), math.NaN(), math.NaN(), c.down}
@@ -141,6 +147,11 @@ func (t *traffic) add(now reading) map[string]trends.Row {
 		}
 		if values[0] > 0 {
 			latest.Rows[name] = [4]trends.Number{trends.Number(values[0]), trends.Number(values[1]), trends.Number(median), trends.Number(values[2])}
+		}
+	}
+	for name, n := range now.accepted {
+		if old, known := before.accepted[name]; known && n > old {
+			latest.Rows[name] = [4]trends.Number{trends.Number(float64(n-old) / seconds)}
 		}
 	}
 	t.latest.Store(latest)

@@ -86,6 +86,9 @@ routes: [{name: all, pool: app}]
 	if x := latest.Rows["server good of app"]; latest.Seconds != 10 || x[2] <= 0 || x[3] < x[2] {
 		t.Errorf("the page has %v over %v s", x, latest.Seconds)
 	}
+	if x := latest.Rows["listener "+f.Listeners[0].Name]; x[0] <= 0 {
+		t.Errorf("the listener has no rate: %v", latest.Rows)
+	}
 	if x := latest.Rows["server gone of app"]; !math.IsNaN(float64(x[3])) {
 		t.Errorf("a server that never responds has a latency: %v", x)
 	}

@@ -101,8 +101,8 @@ func (m *member) learn() (changed bool) {
 		x := distconf.Member{Name: r.Node, Address: a.Address, Weight: int(a.Weight), Out: out[a.Address], Held: held[a.Address],
 			Stopping: a.Draining}
 		for service := range a.Down {
-			if at, err := netip.ParseAddrPort(service[strings.LastIndexByte(service, ' ')+1:]); err == nil {
-				x.Out = append(x.Out, at.Port())
+			if port, ok := portOfService(service); ok {
+				x.Out = append(x.Out, port)
 			}
 		}
 		slices.Sort(x.Held)
@@ -117,6 +117,12 @@ func (m *member) learn() (changed bool) {
 	changed = !reflect.DeepEqual(list, m.known)
 	m.known = list
 	return changed
+}
+
+// portOfService returns the port in a key of [gossip.Agent].Down.
+func portOfService(service string) (port uint16, ok bool) {
+	at, err := netip.ParseAddrPort(service[strings.LastIndexByte(service, ' ')+1:])
+	return at.Port(), err == nil
 }
 
 // inheritTime is how long inherited members stay after the first contact with the cluster.
@@ -140,25 +146,41 @@ func (m *member) unreported() []distconf.Member {
 
 const healthRecord gossip.Record[healthcheck.Shared] = gossip.HealthKey
 
-// down returns the ports of real servers that the health checks of an active director have marked down, and those that it holds down.
-func (m *member) down() (out, held map[netip.Addr][]uint16) {
+// downServer is a real server that the health checks of an active director have marked down.
+type downServer struct {
+	healthcheck.SharedServer
+	at       netip.AddrPort
+	director string
+}
+
+// downServers iterates over the real servers that are down, once for each of their services.
+func (m *member) downServers(yield func(downServer) bool) {
 	directors := maps.Collect(gossip.DirectorRecord.Alive(m.node))
-	out, held = map[netip.Addr][]uint16{}, map[netip.Addr][]uint16{}
 	for name, s := range healthRecord.Alive(m.node) {
 		if len(directors[name].Active) == 0 {
 			continue
 		}
 		for _, servers := range s.Services {
 			for server, x := range servers {
-				switch at, err := netip.ParseAddrPort(server); {
-				case err != nil || x.State != risefall.Down.String() || x.Spared:
-				case x.Checks == risefall.Up.String():
-					held[at.Addr()] = append(held[at.Addr()], at.Port())
-				default:
-					out[at.Addr()] = append(out[at.Addr()], at.Port())
+				at, err := netip.ParseAddrPort(server)
+				down := err == nil && x.State == risefall.Down.String() && !x.Spared
+				if down && !yield(downServer{x, at, name}) {
+					return
 				}
 			}
 		}
+	}
+}
+
+// down returns the ports of real servers that the health checks of an active director have marked down, and those that it holds down.
+func (m *member) down() (out, held map[netip.Addr][]uint16) {
+	out, held = map[netip.Addr][]uint16{}, map[netip.Addr][]uint16{}
+	for x := range m.downServers {
+		ports := out
+		if x.Checks == risefall.Up.String() {
+			ports = held
+		}
+		ports[x.at.Addr()] = append(ports[x.at.Addr()], x.at.Port())
 	}
 	return out, held
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/api/routes"
+	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/internal/conf/httpconf"
 	"github.com/drover-lb/drover/internal/daemon/process"
@@ -23,7 +24,13 @@ func (s *site) newPage(source http.Handler, metrics prometheus.Gatherer) *web.Si
 		Kind: "distributor", Version: process.Version(), Default: httpconf.DefaultDistributor, Source: source, Log: s.Log.With("component", "http"),
 		Parts: []web.Part{
 			{Name: "status", Get: func(context.Context) (any, error) { return routes.AdjustTimes(s.reporter.status()), nil }},
-			{Name: "verdict", Get: func(ctx context.Context) (any, error) { return s.Verdict(ctx) }},
+			{Name: "verdict", Get: func(ctx context.Context) (any, error) {
+				v, err := s.Verdict(ctx)
+				if err != nil {
+					return nil, err
+				}
+				return routes.AdjustTimes(verdict.WithFixes(v)), nil
+			}},
 			{Name: "recent", Get: recent.recent},
 			{Name: "events", Get: func(context.Context) (any, error) {
 				list := s.events.All()
@@ -34,7 +41,9 @@ func (s *site) newPage(source http.Handler, metrics prometheus.Gatherer) *web.Si
 		Public: publicPage{s.reporter.status, recent, metrics}.options(),
 		API:    s.table().ForUsers(), Monitor: s.monitor,
 	}
-	if s.member == nil {
+	if s.member != nil {
+		o.ReadOnly = "This distributor is in a cluster. Drain its servers on the page of a director, or there with drover server drain NAME."
+	} else {
 		o.Change = func(ctx context.Context, who string, request json.RawMessage) (any, error) {
 			return routes.DrainFromPage(ctx, s, who, request)
 		}

@@ -62,7 +62,7 @@ func publicStatus(d api.Distributor) api.Distributor {
 			pool.Servers = append(pool.Servers, admin.BalanceServerStatus{
 				Name: name, Address: p.Name + "/" + name, State: s.State, Weight: s.Weight, Active: s.Active, Failures: s.Failures,
 				Backup: s.Backup, Since: s.Since, Requests: s.Requests, Sent: s.Sent, Received: s.Received, OtherRole: s.OtherRole,
-				Drained: s.Drained, Checked: s.Checked, CheckSeconds: s.CheckSeconds,
+				Drained: s.Drained, Checked: s.Checked, CheckSeconds: s.CheckSeconds, ReportedDown: s.ReportedDown,
 			})
 		}
 		out.Pools = append(out.Pools, pool)
@@ -102,7 +102,7 @@ func (p publicPage) names() map[subject]string {
 
 func (p publicPage) recent(context.Context) (any, error) {
 	all := p.traffic.latest.Load()
-	out := recent{Seconds: all.Seconds, Rows: map[string][4]trends.Number{}}
+	out := recent{Seconds: all.Seconds, Until: all.Until, Rows: map[string][4]trends.Number{}}
 	copyRow := func(from, to string) {
 		if row, ok := all.Rows[from]; ok {
 			out.Rows[to] = row

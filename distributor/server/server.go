@@ -218,7 +218,7 @@ func (s *site) openProxy() (err error) {
 	}
 	s.proxy.OnFailure(s.serverFailed)
 	s.acme = s.newACME(s.exclusive.ctx)
-	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, monitor: s.monitor, started: time.Now()}
+	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, monitor: s.monitor, member: s.member, started: time.Now()}
 	s.proxy.RestoreHealth(s.health)
 	s.applied(f)
 	s.shareTickets()

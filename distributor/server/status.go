@@ -28,6 +28,7 @@ type reporter struct {
 	proxy    *proxy.Proxy
 	checks   *check.Checker
 	monitor  *access.Monitor // may be nil
+	member   *member         // nil without a cluster
 	started  time.Time
 	recent   outcome.History // empty without a cluster
 	view     atomic.Pointer[view]
@@ -105,6 +106,9 @@ func (x *reporter) status() api.Distributor {
 	out := api.Distributor{
 		Version: process.Version(), PID: os.Getpid(), Started: x.started, Engine: string(p.Engine()), Routes: []api.RouteTraffic{},
 		Pools: x.pools(), Refused: map[string]uint64{}, DirectReturn: x.directReturns(), UnusedPools: f.UnusedPools(),
+	}
+	if x.member != nil {
+		x.member.explainOff(out.Pools, f.Drained)
 	}
 	out.Warnings, out.Notices = x.accessProblems()
 	if w := x.warnings.Load(); w != nil {

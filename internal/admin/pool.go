@@ -25,16 +25,21 @@ type BalanceServerStatus struct {
 	Reason string `json:"reason,omitempty"`
 
 	Backup   bool      `json:"backup,omitempty"`
-	Since    time.Time `json:"since,omitzero"` // when checks or ejections last changed the state, or the server was added
+	Since    time.Time `json:"since,omitzero"` // when the state last changed, or the server was added
 	Requests uint64    `json:"requests"`       // completed requests and connections
 	Sent     uint64    `json:"sent_bytes"`     // to the server
 	Received uint64    `json:"received_bytes"`
 
 	SessionsUntil time.Time `json:"sessions_until,omitzero"` // see [Pool.SessionsUntil]
 
+	// ReportedDown is set if the state is off because the server's agent or the active director reports a failure.
+	ReportedDown bool `json:"reported_down,omitempty"`
+
 	// The distributor adds the remaining fields.
 	OtherRole    bool      `json:"other_role,omitempty"` // it is only down because checks select a role, such as the primary
 	Drained      bool      `json:"drained,omitempty"`
 	Checked      time.Time `json:"checked,omitzero"`        // start of the last probe
 	CheckSeconds float64   `json:"check_seconds,omitempty"` // its duration
+	// OffReason is why the cluster has taken a server with the state off out of service.
+	OffReason string `json:"off_reason,omitempty"`
 }
