@@ -99,6 +99,28 @@ func (b *browser) open(url string, width, height int) {
 	b.Open(url)
 }
 
+// Keys, as WebDriver encodes them.
+const tab, enter, escape = "\ue004", "\ue007", "\ue00c"
+
+// press presses and releases a key.
+func (b *browser) press(key string) {
+	b.t.Helper()
+	strokes := []object{{"type": "keyDown", "value": key}, {"type": "keyUp", "value": key}}
+	b.Do("POST", "/actions", object{"actions": []object{{"type": "key", "id": "keys", "actions": strokes}}})
+}
+
+// awaitText waits until the element with a selector shows a text.
+func (b *browser) awaitText(selector, want string) {
+	b.t.Helper()
+	b.Await("return document.querySelector(arguments[0])?.innerText ?? ''", want, selector)
+}
+
+// awaitCount waits until n elements match a selector.
+func (b *browser) awaitCount(selector string, n int) {
+	b.t.Helper()
+	b.Await("return `(${document.querySelectorAll(arguments[0]).length})`", fmt.Sprintf("(%d)", n), selector)
+}
+
 // picture writes a picture of the page to the directory DROVER_PAGE_OUT, if that is set.
 func (b *browser) picture(name string) { b.Screenshot(os.Getenv("DROVER_PAGE_OUT"), name) }
 
@@ -420,12 +442,7 @@ func TestOperatorAtThePage(t *testing.T) {
 	// The page is brought up to date every second, and focus stays where it is.
 	b.Run(drain + ".focus(); window.first = document.querySelector('#head .num').innerText")
 	b.Await("return String(document.querySelector('#head .num').innerText !== window.first)", "true")
-	key := func(k string) {
-		t.Helper()
-		b.Do("POST", "/actions", map[string]any{"actions": []any{map[string]any{"type": "key", "id": "keys", "actions": []any{map[string]string{"type": "keyDown", "value": k}, map[string]string{"type": "keyUp", "value": k}}}}})
-	}
-	const tab, enter = "\ue004", "\ue007"
-	key(enter)
+	b.press(enter)
 	b.Await("return document.getElementById('ask').innerText", "web2 gets no new connections")
 	b.picture("ask")
 	if got := <-asked; !strings.Contains(got, `"try":true`) || !strings.HasPrefix(got, "otto@127.0.0.1 ") {
@@ -437,13 +454,13 @@ func TestOperatorAtThePage(t *testing.T) {
 	if len(asked) > 0 {
 		t.Errorf("before a confirmation it has asked %s", <-asked)
 	}
-	key(tab)
-	key(enter)
+	b.press(tab)
+	b.press(enter)
 	b.Await("return document.getElementById('ask').innerText", "Version 1.3 is in force.")
 	if got := <-asked; strings.Contains(got, `"try"`) || !strings.Contains(got, `"server":"web2"`) || !strings.Contains(got, `"if_version":"1.2"`) {
 		t.Errorf("asked %s", got)
 	}
-	key(enter)
+	b.press(enter)
 	b.Await("return String(document.getElementById('ask').open)", "false")
 	if got := b.Console(); got != "" {
 		t.Errorf("the console has\n%s", got)

@@ -1,7 +1,8 @@
 // The charts of the last hour or day. The daemon records the values itself, so that they are complete when the page opens.
 
-import { h, keep } from "./elements.js";
-import { hello, view } from "./model.js";
+import { call } from "./connection.js";
+import { dateTime, h, keep } from "./elements.js";
+import { hello, label, view } from "./model.js";
 
 const WIDE = 250, HIGH = 90, LEFT = 46, TOP = 8, BOTTOM = 72; // of the drawing, in its own units
 
@@ -19,8 +20,7 @@ function short(v, unit) {
 	return `${+x.toPrecision(3)}${of}${unit && " " + unit}`;
 }
 
-const minutes = new Intl.DateTimeFormat([], { hourCycle: "h23", hour: "2-digit", minute: "2-digit" });
-const time = (ms) => minutes.format(ms);
+const time = (ms) => dateTime(ms).slice(11, 16);
 
 // incidents merges events that belong together: a failover consists of several, and a drain is also a change of the specification. The
 // text is that of the latest event of the most important kind.
@@ -60,13 +60,14 @@ function chart(recorded, column, values, current) {
 			area += `L${x(at(i)).toFixed(1)} ${BOTTOM}Z`;
 		}
 	});
-	const every = [1, 2, 5, 15, 30, 60, 180, 360].map((m) => m * 60e3).find((t) => span / t <= 5), zone = new Date(until).getTimezoneOffset() * 60e3;
+	const every = [1, 2, 5, 15, 30, 60, 180, 360].map((m) => m * 60e3).find((t) => span / t <= 5);
 	const ticks = [];
-	for (let t = Math.floor((until - zone) / every) * every + zone; t > until - span; t -= every) ticks.push(t);
-	const label = known.length ? `${name}: now ${now}, highest ${short(highest, unit)} since ${time(until - span)}` : `${name}: no values yet`;
+	for (let t = Math.floor(until / every) * every; t > until - span; t -= every) ticks.push(t);
+	const summary = known.length ? `${name}: now ${now}, highest ${short(highest, unit)} since ${time(until - span)}`
+		: `${name}: no values yet`;
 	return h("figure", { class: "card", "data-key": "chart " + name },
 		h("figcaption", null, name, " ", h("strong", { class: "num" }, now)),
-		h("svg", { class: "chart", viewBox: `0 0 ${WIDE} ${HIGH}`, role: "img", "aria-label": label },
+		h("svg", { class: "chart", viewBox: `0 0 ${WIDE} ${HIGH}`, role: "img", "aria-label": summary },
 			[0, 0.5, 1].map((part) => [
 				h("path", { class: "grid", d: `M${LEFT} ${y(part * top)}H${WIDE}` }),
 				part !== 0.5 && h("text", { x: LEFT - 4, y: y(part * top) + 3.5, "text-anchor": "end" }, short(part * top, unit === "s" ? "s" : "")),
@@ -91,7 +92,7 @@ export function spark(name) {
 }
 
 let recorded, shown, timer; // the values of the charts (null: there are none), what they belong to, and when they are fetched again
-let version = 0; // of recorded
+let version = 0, connection; // of recorded
 let live = []; // what the page has shown since the last recorded step: the values of all columns, by step
 
 // withLive continues the recorded values up to now, because a busy daemon can record as rarely as every two minutes.
@@ -102,17 +103,18 @@ function withLive(current) {
 	return { ...recorded, values, until: new Date(Date.parse(recorded.until) + live.length * step).toISOString() };
 }
 
-// charts returns the section with the charts of a service, route, pool or real server, or of all for "". The name is undefined while it is unknown.
+// charts returns the section with the charts of a service, route, pool or real server, or of all for "".
 // current has the live value of each column; the recorded ones are older.
 export function charts(title, name, current) {
 	if (!hello.charts || view.filter) return null;
-	const path = name === undefined ? undefined : `charts?range=${view.range}&of=${encodeURIComponent(name)}${hello.kind === "director" ? "&recent=1" : ""}`;
-	if (path !== shown) {
-		shown = path;
+	const path = `charts?range=${view.range}&of=${encodeURIComponent(name)}${hello.kind === "director" ? "&recent=1" : ""}`;
+	if (view.stale) current = [];
+	if (path !== shown || connection !== view.connections) { // a daemon that has restarted has other values
+		[shown, connection, recent] = [path, view.connections, {}];
 		recorded = undefined;
 		fetchCharts();
 	}
-	const series = recorded && withLive(current);
+	const series = recorded && (view.stale ? recorded : withLive(current));
 	return keep("charts", [title, view.range, version, !recorded, current], () => section(title, series, current));
 }
 
@@ -122,6 +124,7 @@ function section(title, recorded, current) {
 		h("div", { class: "tools" }, h("h2", { id: "t-charts" }, title || "Overview"), h("span", null, button("hour", "Last hour"), " ", button("day", "Last day"))),
 		recorded ? h("div", { class: "figures" }, recorded.columns.map((c, i) => (recorded.values[i].some((v) => v !== null) || i < 2) && chart(recorded, c, recorded.values[i], current[i])))
 			: h("p", { class: "card note" }, recorded === null ? "Nothing is recorded for this yet." : "Loading."),
+		recorded && label(`Times in UTC. Recorded rates are averages over ${view.range === "day" ? "2 min" : "30 s, or more on a busy host"}.`),
 		recorded?.marks.length > 0 && h("ul", { class: "soft legend", "aria-label": "Vertical lines in the charts" }, recorded.marks.slice(-SHOWN_MARKS).reverse().map((m) => h("li", { class: m.kind }, h("span", null, time(m.at)), " ", m.text)),
 			recorded.marks.length > SHOWN_MARKS && h("li", null, `and ${recorded.marks.length - SHOWN_MARKS} more: see the events below`)));
 }
@@ -137,8 +140,8 @@ async function fetchCharts() {
 	clearTimeout(timer);
 	timer = setTimeout(fetchCharts, 10_000); // as often as values are recorded
 	const path = shown;
-	if (!path || document.hidden) return;
-	const response = await fetch(path).then((r) => (r.ok ? r.json() : null), () => undefined);
+	if (!path || document.hidden || view.stale) return;
+	const response = await call(path).then((r) => (r.ok ? r.json() : r.status === 404 ? null : undefined), () => undefined);
 	if (path !== shown || response === undefined) return;
 	const first = !recorded;
 	const sameStep = recorded && response && Math.abs(Date.parse(response.until) - Date.parse(recorded.until)) < response.step_seconds * 500;

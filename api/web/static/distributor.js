@@ -2,8 +2,9 @@
 
 import { charts } from "./charts.js";
 import { ago, clock, count, distinct, h, keep, plural, seconds, show, since, some, state } from "./elements.js";
-import { autoOpen, byName, data, firstRows, foot, heading, hello, matches, moreRows, openKeys, view } from "./model.js";
-import { perSecond, tick } from "./rates.js";
+import { showEvents } from "./logs.js";
+import { autoOpen, byName, canChange, changeButton, data, firstRows, foot, heading, hello, label, matches, moreRows, openKeys,
+	section, view } from "./model.js";
 import { fromDaemon, problem, showVerdict, verdict } from "./verdict.js";
 
 const MOST = 100; // rows of a table
@@ -24,34 +25,37 @@ function sorted(list, traffic, trouble) {
 export function distributor() {
 	const st = data.status;
 	if (st.no_answer) {
-		showVerdict(verdict([problem("bad", "The distributor does not respond", st.no_answer)]), new Date());
-		return;
+		showVerdict(null);
+		return show("main", foot());
 	}
-	for (const l of st.listeners ?? []) tick("listener " + l.name, received(st), l.connections, "");
 	const measured = data.recent?.seconds > 0, traffic = (key) => data.recent?.rows?.[key] ?? NONE;
 	const pools = st.pools.map((p) => poolState(p, traffic));
 	const warnings = (st.warnings ?? []).map((text) => problem("warn", text));
 	const servers = st.pools.flatMap((p) => p.servers), [requests, errors, , p99] = measured ? traffic(view.chosen) : [];
-	const down = st.pools.flatMap((p) => p.servers.filter((s) => isChosen(s, p) && (s.state === "down" || s.state === "failed")));
-	showVerdict(data.verdict ? fromDaemon(data.verdict, servers, servers.filter((s) => s.state === "up"), "address") : verdict([...pools.flatMap((x) => x.problems), ...warnings], `All is well: ${plural(st.routes.length, "route")}, ${plural(st.pools.length, "pool")}, ${plural(distinct(servers, "address"), "real server")}`), new Date());
+	const down = st.pools.flatMap((p) => p.servers.filter((s) => isChosen(s, p) && faulty(s)));
+	const counts = [plural(st.routes.length, "route"), plural(st.pools.length, "pool"), plural(distinct(servers, "address"), "real server")];
+	showVerdict(data.verdict ? fromDaemon(data.verdict, servers, servers.filter((s) => s.state === "up"), "address")
+		: verdict([...pools.flatMap((x) => x.problems), ...warnings], "All is well: " + counts.join(", ")), view.updated);
 	show("main", charts(view.chosen.replace(/^\w/, (c) => c.toUpperCase()), view.chosen, [requests, errors, p99, distinct(down, "address")]), view.chosen && h("p", { "data-key": "all" }, h("a", { href: "#" }, "All routes and pools")),
-		showPools(pools, traffic, measured), showRoutes(st.routes, traffic, measured), !view.chosen && showListeners(st.listeners ?? []), !view.chosen && showRefused(Object.entries(st.refused ?? {})),
-		!view.chosen && data.events?.length > 0 && showEvents(data.events), foot());
+		label(measured ? `Rates and latency cover the ${Math.round(data.recent.seconds)} s until ${clock(data.recent.until ?? 0)} UTC. ` +
+			"Rates are averages. Pools and servers also count attempts that failed." : "Rates appear 10 s after the start."),
+		showPools(pools, traffic, measured), showRoutes(st.routes, traffic, measured), !view.chosen && [
+			showListeners(st.listeners ?? [], traffic, measured), showRefused(Object.entries(st.refused ?? {})), showEvents(data.events)],
+		foot());
 }
 
-// received is when a state was received.
-const times = new WeakMap();
-const received = (st) => times.get(st) ?? (times.set(st, Date.now()), times.get(st));
+const faulty = (s) => (s.state === "down" && !s.other_role) || s.state === "failed" || (s.reported_down && !s.drained);
 
 // failing reports whether a real server fails so many requests that the reader should know: a tenth, and at least one in five seconds.
 const failing = ([requests, errors]) => errors >= 0.2 && errors >= requests / 10;
 
-const whyOut = (s) => s.reason || (s.state === "down" ? "its checks fail" : "it has failed several requests in a row, and is tried again soon");
+const whyOut = (s) => s.reason || s.off_reason ||
+	(s.state !== "failed" ? "its checks fail" : "it has failed several requests in a row, and is tried again soon");
 
 function poolState(p, traffic) {
-	const up = p.servers.filter((s) => s.state === "up").length, off = p.servers.filter((s) => s.state === "off").length;
+	const up = p.servers.filter((s) => s.state === "up").length;
 	const problems = [];
-	const out = p.servers.filter((s) => s.state !== "up" && s.state !== "off" && !s.other_role);
+	const out = p.servers.filter(faulty);
 	if (!up) problems.push(problem("bad", `Pool ${p.name} has no real server that is up`, [...new Set(out.map(whyOut))].join("; ")));
 	else for (const s of out) problems.push(problem("warn", `${s.name} gets no requests for ${p.name}`, whyOut(s)));
 	for (const [name, why] of Object.entries(p.unresolved ?? {})) problems.push(problem("warn", `${name} of ${p.name} has no address`, why));
@@ -80,12 +84,14 @@ function details(s, now) {
 	return parts.flatMap((part, i) => (i ? [" · ", part] : [part]));
 }
 
-const stateOf = (s) => (s.drained ? (s.active ? "draining" : "drained") : s.state === "failed" ? "ejected" : s.other_role ? "other role" : s.state);
+function stateOf(s) {
+	if (s.drained) return s.active ? "draining" : "drained";
+	return s.state === "failed" ? "ejected" : s.other_role ? "other role" : s.reported_down ? "down" : s.state;
+}
 
 function drainButton(s, p) {
-	if (!hello.operator || s.state === "off" && !s.drained) return null;
-	const text = s.drained ? "Undrain" : "Drain";
-	return h("button", { type: "button", "data-change": JSON.stringify({ do: text.toLowerCase(), service: p.name, server: s.name }), "aria-label": `${text} ${s.name} of ${p.name}` }, text + "…");
+	if (!canChange() || (s.state === "off" && !s.drained)) return null;
+	return changeButton(s.drained ? "Undrain" : "Drain", { op: s.drained ? "undrain" : "drain", service: p.name, server: s.name });
 }
 
 // cells has the traffic of a row: requests, errors, median and 99th percentile.
@@ -97,7 +103,9 @@ const TRAFFIC = [["Requests", "requests"], ["Errors", "errors"], ["p50", undefin
 
 function showPools(pools, traffic, measured) {
 	const total = pools.reduce((n, x) => n + x.p.servers.length, 0);
-	const found = pools.map((x) => ({ ...x, servers: x.p.servers.filter((s) => isChosen(s, x.p) && matches(x.name, s.name, s.address, s.state)) })).filter((x) => x.servers.length || !x.p.servers.length && !view.chosen && matches(x.name));
+	const found = pools.map((x) => ({ ...x, servers: x.p.servers.filter((s) => isChosen(s, x.p) && matches(x.name, x.up ? "in" : "out",
+		s.name, s.address, stateOf(s), faulty(s) ? "failed down out" : "")) }))
+		.filter((x) => x.servers.length || !x.p.servers.length && !view.chosen && matches(x.name));
 	if (view.chosen && !found.length) return null;
 	const open = openKeys(), opens = autoOpen(found), order = { bad: 0, warn: 1, good: 2 };
 	const list = sorted(found, (x) => traffic("pool " + x.name), (x) => order[x.how]);
@@ -107,25 +115,28 @@ function showPools(pools, traffic, measured) {
 		!found.length && h("p", { class: "card note" }, pools.length ? `No match for “${view.filter}”.` : "No pools are configured."),
 		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("pools", list, (x) => opens(x.how) || open.has("pool " + x.name)).map((x) => {
 			const key = "pool " + x.name, [requests, errors, , within] = traffic(key), automatic = opens(x.how), visible = automatic || open.has(key);
-			const from = [x.how, automatic, view.chosen, view.sorting, hello.operator, measured, x.up, x.out, x.p.servers.length, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
+			const from = [x.how, automatic, view.chosen, view.sorting, canChange(), measured, x.up, x.out, x.p.servers.length,
+				x.p.waiting, requests, errors, within, visible && [view.updated, x.servers.map((s) => [s, traffic(serverKey(s, x.p))])]];
 			return keep(key, from, () => h("details", { class: "pool is-" + x.how, "data-trouble": automatic && x.how, open: automatic },
 				h("summary", null, state(x.how, x.up ? "in" : "out"), h("span", { class: "name" }, x.name),
 					h("span", { class: "num" }, `${x.up} of ${x.p.servers.length} in`, x.out.length > 0 && h("span", { class: "wide " + x.how }, ` · ${some(x.out, 2)} out`)),
 					h("span", { class: "num end wide warn" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide soft" }, within !== null && `p99 ${seconds(within)}`),
 					h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–")),
 				visible && showServers(x, traffic, measured)));
-		})), moreRows("pools", list));
+		})), hello.read_only && data.verdict && label(hello.read_only), moreRows("pools", list));
 }
 
 function showServers({ p, servers }, traffic, measured) {
 	const order = { failed: 0, down: 0, off: 1, up: 2 };
-	const list = sorted(servers, (s) => traffic(serverKey(s, p)), (s) => order[s.state]);
+	const list = sorted(servers, (s) => traffic(serverKey(s, p)), (s) => (faulty(s) ? 0 : order[s.state]));
 	return h("div", { class: "scroll" }, h("table", { class: "traffic" }, heads(["Real server", "name"], ["State", ""], ...TRAFFIC, ["Active", undefined, "wide"], ["Weight", undefined, "wide"]),
 		h("tbody", null, list.slice(0, MOST).map((s) => [h("tr", { "data-key": s.name }, h("th", { scope: "row" }, link(serverKey(s, p), s.name), " ", s.name !== s.address && h("code", { class: "soft wide" }, s.address)),
-			h("td", { class: "end" }, state({ up: "good", off: "soft" }[s.state] ?? (s.other_role ? "soft" : "bad"), stateOf(s))), cells(traffic(serverKey(s, p)), measured),
+			h("td", { class: "end" }, state(s.state === "up" ? "good" : faulty(s) ? "bad" : "soft", stateOf(s))),
+			cells(traffic(serverKey(s, p)), measured),
 			h("td", { class: "end num wide" }, count(s.active)), h("td", { class: "end num wide" }, s.weight)),
 			(s.reason || s.since) && h("tr", { class: "why", "data-key": s.name + " why" },
-				h("td", { colspan: 8 }, s.reason && h("div", null, s.reason), h("span", { class: "soft" }, details(s, new Date())), " ", drainButton(s, p)))])),
+				h("td", { colspan: 8 }, [s.off_reason, s.reason].map((why) => why && h("div", null, why)),
+					h("span", { class: "soft" }, details(s, view.updated)), " ", drainButton(s, p)))])),
 		h("tfoot", null, h("tr", null, h("th", { scope: "row", colspan: 2 }, link("pool " + p.name, "Total"), " ", h("span", { class: p.waiting ? "warn" : "soft" }, `${plural(p.waiting ?? 0, "request")} in the queue`)),
 			cells(traffic("pool " + p.name), measured), h("td", { class: "end num wide" }, count(p.servers.reduce((n, s) => n + s.active, 0))), h("td", { class: "wide" }))),
 	), list.length > MOST && h("p", { class: "note soft" }, `and ${list.length - MOST} more: sort them, or find one by its name`));
@@ -134,23 +145,23 @@ function showServers({ p, servers }, traffic, measured) {
 function showRoutes(routes, traffic, measured) {
 	const list = sorted(routes.filter((r) => (view.chosen ? view.chosen === "route " + r.name : matches(r.name, r.pool))), (r) => traffic("route " + r.name), (r) => -failing(traffic("route " + r.name)));
 	if (!list.length) return null;
-	return h("section", { "aria-labelledby": "t-routes", "data-key": "routes" }, h("h2", { id: "t-routes" }, "Routes"), h("div", { class: "card scroll" }, h("table", { class: "traffic routes" }, heads(["Route", "name"], ...TRAFFIC, ["Responses since the start", undefined, "wide"]),
+	return section("routes", "Routes", h("div", { class: "card scroll" }, h("table", { class: "traffic routes" },
+		heads(["Route", "name"], ...TRAFFIC, ["Responses since the start", undefined, "wide"]),
 		h("tbody", null, firstRows("routes", list).map((r) => keep("route " + r.name, [r.codes, r.pool, traffic("route " + r.name), measured, view.chosen], () => h("tr", null, h("th", { scope: "row" }, link("route " + r.name, r.name), r.pool && h("span", { class: "soft" }, ` → ${r.pool}`)), cells(traffic("route " + r.name), measured),
 			h("td", { class: "end num wide" }, Object.entries(r.codes ?? {}).map(([c, n]) => `${c} ${count(n)}`).join(", ") || "–"))))))),
 		moreRows("routes", list));
 }
 
-function showListeners(list) {
-	return h("section", { "aria-labelledby": "t-listeners", "data-key": "listeners" }, h("h2", { id: "t-listeners" }, "Listeners"), h("div", { class: "card scroll" }, h("table", null, heads(["Listener"], ["Connections since the start"], ["New"]),
-		h("tbody", null, firstRows("listeners", list).map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ", l.protocol && h("code", { class: "soft" }, `${l.protocol} ${(l.addresses ?? []).join(", ")}`)), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))), moreRows("listeners", list));
+function showListeners(list, traffic, measured) {
+	return section("listeners", "Listeners", h("div", { class: "card scroll" }, h("table", null,
+		heads(["Listener"], ["Connections since the start"], ["New"]),
+		h("tbody", null, firstRows("listeners", list).map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ",
+			l.protocol && h("code", { class: "soft" }, `${l.protocol} ${(l.addresses ?? []).join(", ")}`)),
+			h("td", { class: "end num" }, count(l.connections)), cells(traffic("listener " + l.name), measured)[0]))))),
+		moreRows("listeners", list));
 }
 
 function showRefused(list) {
-	return list.length > 0 && h("section", { "aria-labelledby": "t-refused", "data-key": "refused" }, h("h2", { id: "t-refused" }, "Error responses of the distributor"),
+	return list.length > 0 && section("refused", "Error responses of the distributor since its start",
 		h("ul", { class: "card note" }, list.map(([why, n]) => h("li", null, `${why.replaceAll("_", " ")}: ${count(n)}`))));
-}
-
-function showEvents(list) {
-	return h("section", { "aria-labelledby": "t-events", "data-key": "events" }, h("h2", { id: "t-events" }, "Events"),
-		h("ul", { class: "card note" }, firstRows("events", [...list].reverse()).map((e) => h("li", { "data-key": e.seq, class: { error: "bad", warn: "warn" }[e.level] }, h("time", { datetime: e.when, class: "soft" }, clock(e.when)), " ", e.text))), moreRows("events", list));
 }

@@ -82,7 +82,7 @@ export function count(n) {
 	for (const [unit, size] of [["G", 1e9], ["M", 1e6], ["k", 1e4]]) {
 		if (n >= size) return (n / (unit === "k" ? 1e3 : size)).toFixed(1).replace(/\.0$/, "") + " " + unit;
 	}
-	return n >= 10 || Number.isInteger(n) ? String(Math.round(n)) : n.toFixed(1);
+	return n >= 10 || Number.isInteger(n) ? String(Math.round(n)) : n < 0.05 ? "<0.1" : n.toFixed(1);
 }
 
 export function ago(when, now) {
@@ -95,15 +95,14 @@ export function ago(when, now) {
 
 export function since(when, now, before = "for ") {
 	if (!when || when.startsWith("0001")) return null;
-	return h("time", { datetime: when, title: new Date(when).toLocaleString() }, before + ago(when, now));
+	return h("time", { datetime: when, title: dateTime(when) }, before + ago(when, now));
 }
 
-const timeOfDay = new Intl.DateTimeFormat([], { hourCycle: "h23", hour: "numeric", minute: "numeric", second: "numeric" }), date = new Intl.DateTimeFormat();
+// All times are in UTC, like those in the messages of the daemon.
+export const dateTime = (t) => new Date(t).toISOString().replace("T", " ").slice(0, 19) + " UTC";
 
-// clock is the time of day, or the date unless it is today's.
-export function clock(t) {
-	t = new Date(t);
-	return (t.toDateString() === new Date().toDateString() ? timeOfDay : date).format(t);
-}
+// clock is the time of day, or the date if it is more than half a day away.
+export const clock = (t) => (Math.abs(new Date(t) - Date.now()) < 12 * 3600e3 ? dateTime(t).slice(11, 19) : dateTime(t).slice(0, 10));
+export const timeOf = (when) => h("time", { class: "soft num", datetime: when, title: dateTime(when) }, clock(when));
 
 export const seconds = (s) => (s > 0 && s < 0.001 ? "under 1 ms" : s < 1 ? `${Math.round(s * 1000)} ms` : `${Math.round(s * 10) / 10} s`);

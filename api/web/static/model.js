@@ -7,10 +7,21 @@ export const hello = { kind: "", operator: false };
 
 export const view = {
 	chosen: "", // the service, route, pool or real server in the page's address; "" for all
-	filter: "", sorting: "", more: false, range: "hour",
+	filter: "", sorting: "", range: "hour",
 	complete: new Set(), // the lists that show all their rows
-	render(asked) {}, // draws the page again, at once if the reader has asked for it
+	stale: null, // {why, help, denied} unless the data is live
+	now: 0, updated: 0, // the daemon's clock, and its value when the data was last live
+	connections: 0, // so far; counters may restart with each
+	expired: false, // the session of a link has ended
+	render(asked, part) {}, // draws the page again, at once if the reader has asked for it
 };
+
+export const canChange = () => hello.operator && !view.stale;
+
+// changeButton opens the preview of a change.
+export const changeButton = (text, what) => h("button", { type: "button", "data-change": JSON.stringify(what), "aria-label":
+	[text, what.server ?? what.node ?? what.undo ?? what.version, what.service && "of " + what.service].filter(Boolean).join(" "),
+}, text, "…");
 
 // heading is the heading of a column. With a key, a click sorts all lists by this column; "" is the order by problems.
 export const heading = (text, classes, key) => h("th", { scope: "col", class: classes, "aria-sort": view.sorting === key ? (key === "name" || !key ? "ascending" : "descending") : null },
@@ -19,12 +30,19 @@ export const heading = (text, classes, key) => h("th", { scope: "col", class: cl
 export const byName = (a, b) => a.name.localeCompare(b.name, undefined, { numeric: true });
 
 // matches reports whether one of the texts contains the reader's search.
-export const matches = (...texts) => !view.filter || texts.join(" ").toLowerCase().includes(view.filter.toLowerCase());
+export const matches = (...texts) => !view.filter || texts.flat(9).join(" ").toLowerCase().includes(view.filter.toLowerCase());
 
-const ROWS = 20; // of a list, until the reader asks for all; pinned rows are shown in addition
-export const firstRows = (name, list, pinned) => list.filter((row, i) => i < ROWS || view.complete.has(name) || pinned?.(row));
-export const moreRows = (name, list) => list.length > ROWS && h("p", { class: "more", "data-key": "more " + name },
-	h("button", { type: "button", "data-complete": name, "aria-expanded": String(view.complete.has(name)) }, view.complete.has(name) ? "Show fewer" : `Show all ${list.length} ${name}`));
+// rows is the length of a list until the reader asks for all; pinned rows are shown in addition.
+const rows = (name) => ({ events: 12, changes: 8 })[name] ?? 20;
+export const firstRows = (name, list, pinned) => list.filter((row, i) => i < rows(name) || view.complete.has(name) || pinned?.(row));
+export const moreRows = (name, list) => list.length > rows(name) && h("p", { class: "more", "data-key": "more " + name },
+	h("button", { type: "button", "data-complete": name, "aria-expanded": String(view.complete.has(name)) },
+		view.complete.has(name) ? "Show fewer" : `Show all ${list.length} ${name}`));
+
+// section is a part of the page with a heading, and label says what its figures are.
+export const section = (key, title, ...children) => h("section", { "aria-labelledby": "t-" + key, "data-key": key },
+	h("h2", { id: "t-" + key }, title), children);
+export const label = (text) => h("p", { class: "soft small" }, text);
 
 // autoOpen returns a function that reports whether a row opens without a click: in a short list, or as one of a few with problems.
 export function autoOpen(rows) {
@@ -33,10 +51,16 @@ export function autoOpen(rows) {
 }
 export const openKeys = () => new Set([...document.querySelectorAll("details[open]")].map((e) => e.dataset.key));
 
+function permissions() {
+	if (hello.read_only) return hello.read_only;
+	if (hello.who) return `You are ${hello.who}, and ${hello.operator ? "may change things" : "have read-only access"}.`;
+	return ["This page is read-only. To change things, open the link from ", h("code", null, "drover page"),
+		hello.change_at?.map((u) => [", or ", h("a", { href: u }, u)]), "."];
+}
+
 // foot is the last section. c is the state of the cluster, if there is one.
 export function foot(c) {
-	return h("footer", { class: "soft", "data-key": "foot" }, h("h2", null, "About"), h("p", null, `Drover ${hello.version}. `, h("a", { href: "metrics" }, "Metrics"), " for Prometheus. ",
-		c && `Specification ${c.spec.version || c.spec.source}. `,
-		hello.operator ? `You are ${hello.who}, and may change things.` : hello.who ? `You are ${hello.who}, and may look.`
-			: hello.change_at?.length ? ["Changes can be made at ", hello.change_at.map((u) => h("a", { href: u }, u)), ", or with a link from ", h("code", null, "drover page"), "."] : hello.kind === "director" && ["To change things, run ", h("code", null, "drover page"), " on this director and open the link."]));
+	return h("footer", { class: "soft", "data-key": "foot" }, h("h2", null, "About"), h("p", null, `Drover ${hello.version}. `,
+		h("a", { href: "metrics" }, "Metrics"), " for Prometheus. All times are in UTC. ",
+		c && `Specification ${c.spec.version || c.spec.source}. `, !view.stale && permissions()));
 }

@@ -15,7 +15,7 @@ export function tick(key, at, counter, sums) {
 		if (counter < r.counter) r.former = Math.max(r.former, r.counter);
 		else r.total += counter - (r.former && counter >= r.former ? r.former : r.counter);
 		if (counter >= r.former) r.former = 0;
-	} else r.samples = [];
+	} else Object.assign(r, { samples: [], value: undefined });
 	r.samples.push([at, r.total]);
 	while (r.samples.length > 2 && at - r.samples[1][0] >= WINDOW) r.samples.shift();
 	const [from, before] = r.samples[0];
