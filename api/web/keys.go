@@ -98,9 +98,14 @@ func CheckFiles(o *httpconf.Options) (warnings, err error) {
 	return warnings, err
 }
 
-// identify admits the users of the page, and rejects all other requests.
+// identify admits the users of the page, and rejects all other requests except for the icon. A browser reloads that at any time, and would
+// answer a challenge with the token in the page's URL, which would undo a logout.
 func (k *keys) identify(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/icon.svg" {
+			next.ServeHTTP(w, r)
+			return
+		}
 		u, err := k.authenticate(r)
 		if err != nil {
 			if r.Header.Get("Sec-Fetch-Dest") != "empty" { // an open page explains the rejection, and the browser must not keep prompting

@@ -222,6 +222,7 @@ func TestLogoutOfAToken(t *testing.T) {
 	b.Click("#logout")
 	b.awaitStale("You are not logged in")
 	b.awaitText("#login", "Log in")
+	b.Run("return new Promise((done) => Object.assign(new Image(), {onload: done, onerror: done, src: 'icon.svg?again'}))")
 	if got := b.Run("return fetch(location.origin + '/metrics').then((r) => r.status)"); got != "401" {
 		t.Errorf("after the logout, a request has the status %s", got)
 	}
