@@ -34,7 +34,7 @@ func (m *member) explainOff(pools []admin.BalanceStatus, drained []string) {
 	}
 }
 
-// offReasons returns what agents and active directors report against real servers. Port 0 stands for all ports of a host.
+// offReasons returns what agents and active directors report against real servers. Port 0 represents all ports of a host.
 func (m *member) offReasons() map[netip.AddrPort]string {
 	out := make(map[netip.AddrPort]string)
 	for x := range m.downServers {

@@ -39,7 +39,7 @@ export const moreRows = (name, list) => list.length > rows(name) && h("p", { cla
 	h("button", { type: "button", "data-complete": name, "aria-expanded": String(view.complete.has(name)) },
 		view.complete.has(name) ? "Show fewer" : `Show all ${list.length} ${name}`));
 
-// section is a part of the page with a heading, and label says what its figures are.
+// section is a part of the page with a heading, and label describes its figures.
 export const section = (key, title, ...children) => h("section", { "aria-labelledby": "t-" + key, "data-key": key },
 	h("h2", { id: "t-" + key }, title), children);
 export const label = (text) => h("p", { class: "soft small" }, text);

@@ -22,8 +22,8 @@ function serversOf({ name, states }) {
 // drainButton names the pool only if that is unambiguous, and the server is in no other pool, because a drain applies to all of them.
 function drainButton(pool, d) {
 	const others = specified().some((p) => p.name !== pool && p.servers.some((x) => x.name === d.name));
-	const alone = !others && !data.services.services?.some((s) => s.name === pool), text = because(d, "drained") ? "Undrain" : "Drain";
-	return changeButton(alone ? text : text + " everywhere", { op: text.toLowerCase(), service: alone ? pool : "", server: d.name });
+	const inPool = !others && !data.services.services?.some((s) => s.name === pool), text = because(d, "drained") ? "Undrain" : "Drain";
+	return changeButton(inPool ? text : text + " everywhere", { op: text.toLowerCase(), service: inPool ? pool : "", server: d.name });
 }
 
 function showPool({ name, states, worst, servers }, v, open) {
@@ -54,7 +54,7 @@ export function showDistributors(c, v, now) {
 		pools.length > 0 && h("div", { class: "stacked" }, h("div", { class: "card scroll" }, h("table", null,
 			head(["Pool"], ["Real servers"], ["Requests/s", "end"], ["p50", "end wide"], ["p99", "end"]),
 			h("tbody", null, firstRows("pools", pools).map((p) => showPool(p, v, open))))),
-		label("Requests are averages over 5 s, summed for all distributors. Servers and latency are those of the worst one.")),
+		label("Requests are averages over 5 s, summed for all distributors. Servers and latency are from the worst distributor.")),
 		moreRows("pools", pools),
 		h("div", { class: "card scroll" }, h("table", null, head(["Distributor"], ["State"], ["Routes", "end"], ["Specification", "end wide"]),
 			h("tbody", null, distributors.map((m) => h("tr", { "data-key": m.name }, h("th", { scope: "row" }, m.name),
