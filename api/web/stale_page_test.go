@@ -222,7 +222,7 @@ func TestLogoutOfAToken(t *testing.T) {
 	b.Click("#logout")
 	b.awaitStale("You are not logged in")
 	b.awaitText("#login", "Log in")
-	b.Run("return new Promise((done) => Object.assign(new Image(), {onload: done, onerror: done, src: 'icon.svg?again'}))")
+	b.Run("return Object.assign(new Image(), {src: 'icon.svg?again'}).decode()") // as the browser does when the title changes
 	if got := b.Run("return fetch(location.origin + '/metrics').then((r) => r.status)"); got != "401" {
 		t.Errorf("after the logout, a request has the status %s", got)
 	}
