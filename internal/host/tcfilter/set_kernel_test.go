@@ -200,8 +200,10 @@ func TestIntactDetectsChanges(t *testing.T) {
 				must(t, s.Repair(h))
 			}
 			change(t, l)
-			if h.Intact(s) || h.Intact(s) {
-				t.Error("the filter counts as intact before a repair")
+			for range 2 { // the first call must not use up the notification
+				if h.Intact(s) {
+					t.Error("the filter counts as intact before a repair")
+				}
 			}
 		})
 	}
