@@ -3,6 +3,7 @@ package drains
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,13 +18,14 @@ import (
 // servers.
 func Pools(configs []distconf.Pool, drained []string, members []api.Member) (out []api.Service) {
 	all := (&distconf.File{Pools: configs, Drained: drained}).WithMembers(Announced(members))
+	reports := newPoolReports(members)
 	for i := range all.Pools {
 		p := &all.Pools[i]
 		pool := api.Service{Name: p.Name, Service: "pool " + p.Name, Scheduler: string(p.Balance), Pool: p.Name, State: api.Out,
 			Servers: []api.Server{}}
 		add := func(s *distconf.Server, address string, listed bool) {
 			x := api.Server{Name: s.Name, Server: address, Weight: uint32(s.Weight), Listed: listed, Forward: "proxy"}
-			x.State, x.Reasons = distributedState(drained, members, p.Name, s.Name, s.Weight == 0)
+			x.State, x.Reasons = reports.stateOf(drained, p.Name, s.Name, s.Weight == 0)
 			if x.State == admin.In {
 				pool.State = admin.In
 			}
@@ -41,25 +43,45 @@ func Pools(configs []distconf.Pool, drained []string, members []api.Member) (out
 	return out
 }
 
-// distributedState returns whether a real server of a pool gets requests, and the reasons if it does not.
-func distributedState(drained []string, members []api.Member, pool, server string, weightless bool) (string, []api.Reason) {
-	m := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == server && m.Agent != nil })
+// poolReports indexes what the nodes of a cluster announce about the real servers of pools, of which there may be thousands.
+type poolReports struct {
+	stopping     map[string]bool     // names of the agents that drain their servers
+	distributors []api.Member        // the live ones
+	states       []map[string]string // by index of distributors: see [statesAt]
+}
+
+func newPoolReports(members []api.Member) *poolReports {
+	r := &poolReports{stopping: make(map[string]bool)}
+	for i := range members {
+		m := &members[i]
+		if m.Agent != nil && m.Agent.Draining {
+			r.stopping[m.Name] = true
+		}
+		if m.Distributor != nil && m.State == "alive" {
+			r.distributors, r.states = append(r.distributors, *m), append(r.states, statesAt(m.Distributor))
+		}
+	}
+	return r
+}
+
+// stateOf returns whether a real server of a pool gets requests, and the reasons if it does not.
+func (r *poolReports) stateOf(drained []string, pool, server string, weightless bool) (string, []api.Reason) {
 	switch {
 	case slices.Contains(drained, server):
 		why := []api.Reason{{Source: "specification", Code: api.ReasonDrained, Text: "it is drained",
 			Change: "drover server undrain " + quoting.Shell(server)}}
-		if n, sessions := remainingWork(members, []string{server}); n > 0 || !sessions.IsZero() {
+		if n, sessions := remainingWork(r.distributors, []string{server}); n > 0 || !sessions.IsZero() {
 			return admin.Draining, why
 		}
 		return admin.Drained, why
-	case m >= 0 && members[m].Agent.Draining && !weightless && servesAt(members, pool, server):
+	case r.stopping[server] && !weightless && r.serves(pool, server):
 		return admin.In, []api.Reason{{Source: "agent", Text: LastResortText}}
-	case m >= 0 && members[m].Agent.Draining:
+	case r.stopping[server]:
 		return admin.Drained, []api.Reason{{Source: "agent", Text: "its agent is being stopped"}}
 	case weightless:
 		return admin.Drained, []api.Reason{{Source: "specification", Text: "its weight is 0"}}
 	}
-	against, atAll := outAt(members, pool+"/"+server)
+	against, atAll := r.outAt(pool + "/" + server)
 	if atAll {
 		return api.Out, against
 	}
@@ -69,17 +91,20 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 // LastResortText is the reason why a member serves although its agent has requested a drain.
 const LastResortText = "its agent is being stopped, but it serves because no other server is available"
 
-// servesAt reports whether a live distributor sends requests to a real server of a pool.
-func servesAt(members []api.Member, pool, server string) bool {
-	return slices.ContainsFunc(members, func(m api.Member) bool {
-		return m.Distributor != nil && m.State == "alive" && stateAt(m.Distributor, pool+"/"+server) == "up" &&
-			slices.ContainsFunc(m.Distributor.PoolStates, func(p gossip.PoolState) bool { return p.Name == pool })
-	})
+// serves reports whether a live distributor sends requests to a real server of a pool.
+func (r *poolReports) serves(pool, server string) bool {
+	isPool := func(p gossip.PoolState) bool { return p.Name == pool }
+	for i, states := range r.states {
+		if states[pool+"/"+server] == "" && slices.ContainsFunc(r.distributors[i].Distributor.PoolStates, isPool) {
+			return true
+		}
+	}
+	return false
 }
 
 // outAt returns the distributors at which a real server of a pool gets no new requests, with the reasons, and whether that applies to all
 // distributors.
-func outAt(members []api.Member, server string) (why []api.Reason, atAll bool) {
+func (r *poolReports) outAt(server string) (why []api.Reason, atAll bool) {
 	n, all := 0, 0
 	for _, x := range []struct{ state, why string }{
 		{"up", ""},
@@ -90,8 +115,8 @@ func outAt(members []api.Member, server string) (why []api.Reason, atAll bool) {
 	} {
 		var at []string
 		failure := "" // the error of a check, on the first distributor that announces one
-		for _, m := range members {
-			if m.Distributor != nil && m.State == "alive" && stateAt(m.Distributor, server) == x.state {
+		for i, states := range r.states {
+			if m := &r.distributors[i]; cmp.Or(states[server], "up") == x.state {
 				at, failure = append(at, m.Name), cmp.Or(failure, m.Distributor.Failures[server])
 			}
 		}
@@ -108,15 +133,16 @@ func outAt(members []api.Member, server string) (why []api.Reason, atAll bool) {
 	return why, n > 0 && n == all
 }
 
-// stateAt returns the state of POOL/SERVER at a distributor. A host name has the state of its first address that is not up, if any.
-func stateAt(d *gossip.Distributing, server string) string {
-	first := ""
-	for name := range d.Out {
-		if rest, ok := strings.CutPrefix(name, server); ok && (rest == "" || rest[0] == '/') && (first == "" || name < first) {
-			first = name
+// statesAt returns the states other than up at a distributor, by POOL/SERVER. A host name has the state of its first address that is not
+// up, if any.
+func statesAt(d *gossip.Distributing) map[string]string {
+	out := make(map[string]string, len(d.Out))
+	for _, name := range slices.Sorted(maps.Keys(d.Out)) {
+		for end := len(name); end > 0; end = strings.LastIndexByte(name[:end], '/') {
+			out[name[:end]] = cmp.Or(out[name[:end]], d.Out[name])
 		}
 	}
-	return cmp.Or(d.Out[first], "up")
+	return out
 }
 
 // Announced returns the real servers that announce themselves as members of a pool.

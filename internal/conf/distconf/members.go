@@ -43,19 +43,23 @@ func (f *File) WithMembers(members []Member) *File {
 		if p.Port == 0 {
 			continue
 		}
+		addresses, names := make(map[netip.Addr]bool), make(map[string]bool) // of p.Servers
+		for j := range p.Servers {
+			addresses[p.Servers[j].Address.Addr()], names[p.Servers[j].Name] = true, true
+		}
 		for _, m := range members {
 			if m.Pool == p.Name && m.Stopping {
 				stopListed(p.Servers[:len(f.Pools[i].Servers)], m.Address)
 			}
 			at := netip.AddrPortFrom(m.Address, p.Port)
-			taken := func(s Server) bool { return s.Address.Addr() == m.Address }
-			if m.Pool != p.Name || slices.ContainsFunc(p.Servers, taken) || len(p.Servers) == maxServers {
+			if m.Pool != p.Name || addresses[m.Address] || len(p.Servers) == maxServers {
 				continue
 			}
 			s := Server{Name: m.Name, Address: at, Weight: m.Weight, MaxConnections: p.MaxConnections}
-			if slices.ContainsFunc(p.Servers, func(o Server) bool { return o.Name == s.Name }) {
+			if names[s.Name] {
 				s.Name = at.String()
 			}
+			addresses[m.Address], names[s.Name] = true, true
 			s.ReportedDown = slices.Contains(m.Out, p.Port)
 			if slices.Contains(m.Out, 0) || s.ReportedDown || slices.Contains(f.Drained, m.Name) {
 				s.Weight = 0
