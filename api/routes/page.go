@@ -71,14 +71,22 @@ func DrainFromPage(ctx context.Context, b Balancer, who string, request json.Raw
 func expectedEffects(list *api.Services, q *admin.Drain, affected []string) []string {
 	out := []string{}
 	for _, s := range list.All() {
+		var changed []*api.Server
+		others := 0
 		for i := range s.Servers {
-			named := s.Servers[i].Name == q.Server && cmp.Or(q.Service, s.Name) == s.Name
-			switch {
-			case !named && !slices.Contains(affected, s.Name+"/"+s.Servers[i].Name):
-			case q.End:
-				out = append(out, s.Name+": "+describeUndrain(&s.Servers[i]))
-			default:
-				out = append(out, s.Name+": "+describeDrain(s.Servers, i))
+			d := &s.Servers[i]
+			named := d.Name == q.Server && cmp.Or(q.Service, s.Name) == s.Name
+			if named || slices.Contains(affected, s.Name+"/"+d.Name) {
+				changed = append(changed, d)
+			} else if api.ConditionOf(d) == api.Serving {
+				others++
+			}
+		}
+		for _, d := range changed {
+			if q.End {
+				out = append(out, s.Name+": "+describeUndrain(d))
+			} else {
+				out = append(out, s.Name+": "+describeDrain(d, others))
 			}
 		}
 	}
@@ -93,17 +101,11 @@ func describeUndrain(d *api.Server) string {
 	return text + "."
 }
 
-// describeDrain describes the drain of servers[i].
-func describeDrain(servers []api.Server, i int) string {
-	text := servers[i].Name + " gets no new connections."
-	if n := servers[i].Counts.Active; n > 0 {
+// describeDrain describes the drain of a real server. others is the number of servers that stay in its service.
+func describeDrain(d *api.Server, others int) string {
+	text := d.Name + " gets no new connections."
+	if n := d.Counts.Active; n > 0 {
 		text += fmt.Sprintf(" Its %d active connections continue until they end or the service's drain deadline expires.", n)
-	}
-	others := 0
-	for k := range servers {
-		if k != i && api.ConditionOf(&servers[k]) == api.Serving {
-			others++
-		}
 	}
 	switch others {
 	case 0:
