@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/web/trends"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/admin"
 )
 
 const (
@@ -23,7 +25,8 @@ const (
 // calls rows, any may call recent.
 type traffic struct {
 	proxy    *proxy.Proxy
-	readings []reading // the last trafficSteps+1 ones, oldest first
+	drained  func() []string // returns the names of the servers that the specification drains
+	readings []reading       // the last trafficSteps+1 ones, oldest first
 	latest   atomic.Pointer[recent]
 }
 
@@ -49,8 +52,8 @@ type recent struct {
 	Rows    map[string][4]trends.Number `json:"rows"` // requests and errors per second, then the median and 99th percentile in seconds
 }
 
-func newTraffic(p *proxy.Proxy) *traffic {
-	t := &traffic{proxy: p}
+func newTraffic(p *proxy.Proxy, drained func() []string) *traffic {
+	t := &traffic{proxy: p, drained: drained}
 	t.latest.Store(new(recent))
 	return t
 }
@@ -71,6 +74,12 @@ func (t *traffic) charts() *web.Charts {
 			return t.add(t.read()), nil
 		},
 	}
+}
+
+// countsAsDown reports whether the charts count a real server as down. A drained one may be stopped on purpose.
+func countsAsDown(s *admin.BalanceServerStatus, drained []string) bool {
+	unplanned := s.ReportedDown && !slices.Contains(drained, s.Name)
+	return s.State == "down" || s.State == "failed" || unplanned
 }
 
 // read returns the current counters. Those of a pool include the requests that its servers failed.
@@ -108,7 +117,7 @@ func (t *traffic) read() reading {
 			if r := answered[s.Name]; r != nil {
 				c.times, c.errors = r.Times, r.Classes[serverErrors]
 			}
-			if s.State == "down" || s.State == "failed" || s.ReportedDown {
+			if countsAsDown(&s, t.drained()) {
 				c.down, down[s.Address] = 1, true
 			}
 			pool.failures += c.failures

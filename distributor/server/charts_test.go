@@ -14,6 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/server/configcheck"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -52,7 +53,7 @@ routes: [{name: all, pool: app}]
 	}
 	runtest.Start(t, p.Run)
 
-	traffic := newTraffic(p)
+	traffic := newTraffic(p, func() []string { return nil })
 	first := traffic.read()
 	if rows := traffic.add(first); !math.IsNaN(rows["route all"].Values[0]) {
 		t.Errorf("a rate after one reading: %v", rows["route all"])
@@ -91,5 +92,12 @@ routes: [{name: all, pool: app}]
 	}
 	if x := latest.Rows["server gone of app"]; !math.IsNaN(float64(x[3])) {
 		t.Errorf("a server that never responds has a latency: %v", x)
+	}
+}
+
+func TestDrainedServerIsNotChartedAsDown(t *testing.T) {
+	s := &admin.BalanceServerStatus{Name: "a1", State: "off", ReportedDown: true}
+	if !countsAsDown(s, []string{"a2"}) || countsAsDown(s, []string{"a1"}) {
+		t.Error("a server that its agent reports as down must count unless it is drained")
 	}
 }

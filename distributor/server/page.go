@@ -19,7 +19,7 @@ const pageEvents = 20
 
 // newPage returns the web page. source serves its metrics and probes.
 func (s *site) newPage(source http.Handler, metrics prometheus.Gatherer) *web.Site {
-	recent := newTraffic(s.proxy)
+	recent := newTraffic(s.proxy, func() []string { return s.reporter.view.Load().file.Drained })
 	o := web.Options{
 		Kind: "distributor", Version: process.Version(), Default: httpconf.DefaultDistributor, Source: source, Log: s.Log.With("component", "http"),
 		Parts: []web.Part{
@@ -42,7 +42,8 @@ func (s *site) newPage(source http.Handler, metrics prometheus.Gatherer) *web.Si
 		API:    s.table().ForUsers(), Monitor: s.monitor,
 	}
 	if s.member != nil {
-		o.ReadOnly = "This distributor is in a cluster. Drain its servers on the page of a director, or there with drover server drain NAME."
+		o.ReadOnly = "This distributor is in a cluster. Drain the servers of the specification's pools on the page of a director, " +
+			"or there with drover server drain NAME."
 	} else {
 		o.Change = func(ctx context.Context, who string, request json.RawMessage) (any, error) {
 			return routes.DrainFromPage(ctx, s, who, request)
