@@ -156,3 +156,20 @@ func TestPoolsOfACluster(t *testing.T) {
 	b.awaitText(".rows tbody", "the port is closed")
 	b.awaitText("#main", "cover the 30 s until")
 }
+
+// A replica is not down, and a server that the distributors have no room to report is not in service.
+//
+//test:page-test
+func TestStatesInThePoolsOfACluster(t *testing.T) {
+	distributor := object{"routes": 1, "out": object{"db/replica": "other_role"},
+		"pool_states": []object{{"name": "db", "servers": 3, "serving": 1}}}
+	o := withPart(healthyDaemon(t, "director"), fixedPart("cluster", object{"mode": "lease", "spec": object{"source": "file"},
+		"groups": []object{}, "members": []object{{"name": "l1", "address": "10.0.0.5:7946", "state": "alive", "distributor": distributor}}}))
+	o = withPart(o, fixedPart("pools", []object{{"name": "db", "servers": []object{{"name": "replica", "condition": "failed"},
+		{"name": "primary", "condition": "serving"}, {"name": "unreported", "condition": "serving"}}}}))
+	b := newBrowser(t, false)
+	b.openAsOperator(New(o), nettest.Free(t), 1280)
+	b.awaitText("[data-key=distributors]", "replica ○ other role")
+	b.awaitText("[data-key=distributors]", "2 without a reported state")
+	b.awaitCount("[data-key=distributors] "+changeButtons, 0) // a file defines the pool
+}

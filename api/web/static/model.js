@@ -18,6 +18,9 @@ export const view = {
 
 export const canChange = () => hello.operator && !view.stale;
 
+// canDrain is false if the files of the directors define the real servers.
+export const canDrain = () => canChange() && (data.cluster?.spec?.source === "replicated" || data.cluster?.mode === "standalone");
+
 // changeButton opens the preview of a change.
 export const changeButton = (text, what) => h("button", { type: "button", "data-change": JSON.stringify(what), "aria-label":
 	[text, what.server ?? what.node ?? what.undo ?? what.version, what.service && "of " + what.service].filter(Boolean).join(" "),

@@ -1,19 +1,26 @@
 // The distributors of a cluster and their pools, on the page of a director.
 
 import { count, h, seconds, since, state } from "./elements.js";
-import { canChange, changeButton, data, firstRows, heading, label, matches, moreRows, openKeys, section } from "./model.js";
+import { canDrain, changeButton, data, firstRows, heading, label, matches, moreRows, openKeys, section } from "./model.js";
 import { because, CONDITIONS, poolsOf, troubleOf } from "./site.js";
 
 const head = (...names) => h("thead", null, h("tr", null, names.map((x) => heading(...x))));
 const specified = () => (Array.isArray(data.pools) ? data.pools : []);
 const OUT = { off: "off", failed: "ejected", other_role: "other role" };
 
+// specifiedServer returns the row of a real server of a pool in the specification. The API also calls a server with another role failed.
+function specifiedServer(d, { name, states }) {
+	const row = { name: d.name, d, why: d.reasons?.filter((r) => r.code !== "drained").map((r) => r.text).join("; ") };
+	if (d.condition !== "failed") return { ...row, how: CONDITIONS[d.condition][1], word: CONDITIONS[d.condition][2](d) };
+	const allReport = (out) => states.every(({ on }) => on.distributor.out?.[`${name}/${d.name}`] === out);
+	if (allReport("other_role")) return { ...row, how: "soft", word: OUT.other_role };
+	return { ...row, how: "bad", word: allReport("failed") ? OUT.failed : "down" };
+}
+
 // serversOf returns the real servers of a pool. Of a pool in a distributor's own file, only those that get no requests are known.
-function serversOf({ name, states }) {
-	const all = specified().find((p) => p.name === name)?.servers;
-	if (all) return all.map((d) => ({ name: d.name, d, how: CONDITIONS[d.condition][1],
-		why: d.reasons?.filter((r) => r.code !== "drained").map((r) => r.text).join("; "),
-		word: d.condition === "failed" ? "down" : CONDITIONS[d.condition][2](d) }));
+function serversOf(pool) {
+	const { name, states } = pool, all = specified().find((p) => p.name === name)?.servers;
+	if (all) return all.map((d) => specifiedServer(d, pool));
 	return states.flatMap(({ on }) => Object.entries(on.distributor.out ?? {}).filter(([key]) => key.startsWith(name + "/"))
 		.map(([key, out]) => ({ name: key.slice(name.length + 1), how: out === "down" || out === "failed" ? "bad" : "soft",
 			word: OUT[out] ?? out, why: [`at ${on.name}`, on.distributor.failures?.[key]].filter(Boolean).join(": ") })));
@@ -31,16 +38,19 @@ function showPool({ name, states, worst, servers }, v, open) {
 		const most = Math.max(...states.map((p) => p[key] ?? 0));
 		return most ? seconds(most) : "–";
 	};
+	const isFine = (s) => s.how === "good" && !s.why, key = "servers of " + name, fine = servers.filter(isFine);
+	const unreported = fine.length > worst.serving; // a distributor only announces the first 100 servers that are not up
 	const list = (some) => h("ul", null, some.map((s) => h("li", { "data-key": s.name + s.why }, h("strong", null, s.name), " ",
-		state(s.how, s.word), " ", s.why, " ", s.d && canChange() && drainButton(name, s.d))));
-	const key = "servers of " + name, fine = servers.filter((s) => s.how === "good" && !s.why);
+		unreported && isFine(s) ? state("soft", "unknown") : state(s.how, s.word), " ", s.why, " ",
+		s.d && canDrain() && drainButton(name, s.d))));
+	const summary = unreported ? `${fine.length} without a reported state: see the page of ${worst.on.name}` : `${fine.length} in service`;
 	return [h("tr", { "data-key": "pool " + name }, h("th", { scope: "row" }, name),
 		h("td", null, state(troubleOf(v, (p) => p.pool === name), `${worst.serving} of ${worst.servers} up`)),
 		h("td", { class: "end num" }, count(states.reduce((n, p) => n + (p.on.distributor.requests?.[name] ?? 0), 0))),
 		h("td", { class: "end num wide" }, slowest("p50_seconds")), h("td", { class: "end num" }, slowest("p99_seconds"))),
 	servers.length > 0 && h("tr", { class: "why", "data-key": "why " + name }, h("td", { colspan: 5 },
-		list(servers.filter((s) => !fine.includes(s))),
-		fine.length > 0 && h("details", { "data-key": key }, h("summary", null, `${fine.length} in service`), open.has(key) && list(fine))))];
+		list(servers.filter((s) => !isFine(s))),
+		fine.length > 0 && h("details", { "data-key": key }, h("summary", null, summary), open.has(key) && list(fine))))];
 }
 
 export function showDistributors(c, v, now) {
