@@ -226,4 +226,26 @@ func TestLogoutOfAToken(t *testing.T) {
 	if got := b.Run("return fetch(location.origin + '/metrics').then((r) => r.status)"); got != "401" {
 		t.Errorf("after the logout, a request has the status %s", got)
 	}
+	const countRequests = `const original = fetch; let n = 0; window.fetch = (...args) => (n++, original(...args));
+		return new Promise((done) => setTimeout(() => done(n), 3000))`
+	if got := b.Run(countRequests); got != "0" {
+		t.Errorf("after the logout, the page has sent %s requests, which the audit trail reports as failed logins", got)
+	}
+}
+
+//test:page-test
+func TestStateThatCannotBeDrawnDoesNotLookHealthy(t *testing.T) {
+	var broken atomic.Bool
+	o := withPart(healthyDaemon(t, "director"), Part{Name: "events", Get: func(context.Context) (any, error) {
+		if broken.Load() {
+			return []object{{"seq": 1, "when": "no time"}}, nil
+		}
+		return []object{}, nil
+	}})
+	b := newBrowser(t, false)
+	b.openAsOperator(New(o), nettest.Free(t), 1280)
+	broken.Store(true)
+	b.awaitStale("The page cannot display")
+	broken.Store(false)
+	b.awaitText("#verdict", "Healthy")
 }

@@ -115,6 +115,11 @@ export async function connect() {
 	clearTimeout(silence);
 	if (own !== stream) return;
 	view.stale = stale;
+	if (stale.denied) { // the data must not reappear with another reason
+		messages.clear();
+		for (const key in data) delete data[key];
+	}
 	view.render(true);
+	if (stale.denied && !hello.who) return; // after a logout, each attempt would be audited as a failed login
 	retry = setTimeout(connect, RETRY - (performance.now() - began));
 }

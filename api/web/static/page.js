@@ -77,13 +77,13 @@ const SECTIONS = { "t-services": "Services", "t-distributors": "Distributors", "
 	"t-routers": "Routers", "t-directors": "Directors", "t-events": "Events", "t-history": "History" };
 const SEARCHED = ["t-services", "t-distributors", "t-pools", "t-routes"];
 
-function head() {
+function head(stale) {
 	const name = node || hello.host;
 	const sections = [...document.querySelectorAll("main h2[id]")].filter((e) => SECTIONS[e.id]);
 	show("head", h("h1", null, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Drover"), h("span", { class: "node" }, hello.kind, " ", name && h("strong", null, name)),
 		sections.length > 1 && h("nav", { "aria-label": "Sections" }, sections.map((e) => h("button", { type: "button", "data-jump": e.id }, SECTIONS[e.id]))),
 		(view.filter || view.chosen || sections.some((e) => SEARCHED.includes(e.id))) && h("input", { type: "search", id: "find", "data-key": "find", placeholder: "Find a name, address or state", "aria-label": "Find", "aria-keyshortcuts": "/" }),
-		h("span", { class: "end num" }, view.stale ? state("bad", "stale")
+		h("span", { class: "end num" }, stale ? state("bad", "stale")
 			: view.updated && [state("good", "live"), " ", h("span", { class: "soft wide" }, clock(view.updated), " UTC")]),
 		!view.stale && (hello.login ? h("button", { type: "button", id: "logout" }, "Log out")
 			: view.expired && h("span", { role: "status" }, state("warn", "Session ended: read-only"))));
@@ -91,12 +91,19 @@ function head() {
 
 // draw reports whether the state of the daemon is known.
 function draw() {
-	if (parse().includes("services") && !data.services.no_answer) measure(data.services);
-	if (view.stale?.denied) show("main");
-	else if (data.status) node = hello.kind === "director" ? director() : distributor();
-	if (view.stale) showStale(view.stale);
-	document.body.classList.toggle("stale", Boolean(view.stale));
-	head();
+	let stale = view.stale;
+	try {
+		if (parse().includes("services") && !data.services.no_answer) measure(data.services);
+		if (stale?.denied) show("main");
+		else if (data.status) node = hello.kind === "director" ? director() : distributor();
+	} catch (error) { // what was drawn before must not stay as if it were live
+		console.error(error);
+		stale ??= { why: "The page cannot display the daemon's state", help: "use drover status, and report this error: " + error };
+		show("main");
+	}
+	if (stale) showStale(stale);
+	document.body.classList.toggle("stale", Boolean(stale));
+	head(stale);
 	return data.status;
 }
 

@@ -29,8 +29,9 @@ function grouped(list) {
 
 // showStale replaces the verdict, which is unknown while the data is stale.
 export function showStale({ why, help, denied }) {
-	const what = view.updated && !denied ? `The data below is from ${dateTime(view.updated)}.` : "";
-	draw({ how: "bad", title: denied ? why : "Stale: " + why, denied, list: what || help ? [problem("bad", what, "", help)] : [] });
+	const what = view.updated && document.querySelector("main section") ? `The data below is from ${dateTime(view.updated)}.` : "";
+	const list = what || help ? [problem("bad", what, "", help)] : [];
+	draw({ how: "bad", title: denied ? why : "Stale: " + why, stale: true, denied, list });
 }
 
 // showVerdict adds the parts of the state that the daemon could not read. Without them, the page cannot claim that all is well.
@@ -55,7 +56,7 @@ function draw(v, now) {
 	show("verdict", h("p", { role: "status" }, mark(v.how), " ", v.title), v.denied && h("button", { type: "button", id: "login" }, "Log in"),
 		groups.length && h("ul", null, groups),
 		folded("notices", notices.length === 1 && !open.has("notices") ? "Notice: " + notices[0].what : plural(notices.length, "notice"), notices));
-	const prefix = view.stale ? "✕ Stale: " : v.how === "good" ? "" : MARKS[v.how] + " ";
+	const prefix = v.stale ? "✕ Stale: " : v.how === "good" ? "" : MARKS[v.how] + " ";
 	document.title = `${prefix}${data.cluster?.node ?? hello.host ?? hello.kind} · Drover`;
 }
 
