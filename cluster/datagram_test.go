@@ -57,7 +57,7 @@ func TestDatagramsHaveTheFormatOfMemberlist(t *testing.T) {
 			cfg.Name, cfg.Transport, cfg.Delegate, cfg.LogOutput, cfg.EnableCompression = "b", transport, got, io.Discard, false
 			cfg.Label, cfg.Keyring = string(c.library.label), c.library.keys.ring
 			library := must(memberlist.Create(cfg))
-			defer library.Shutdown()
+			defer func() { _ = library.Shutdown() }()
 
 			e := &envelope{typ: msgDatagram, epoch: 1, count: 2, kind: 3, from: "a", to: "b", payload: []byte("heartbeat")}
 			must(socket.WriteToUDPAddrPort(c.own.seal(e), transport.advertise))

@@ -16,8 +16,8 @@ const (
 	slowStream = 250 * time.Millisecond
 )
 
-// largeRecords sends own records that do not fit into a packet to members, over streams. Each member has its own sender, so nobody waits for
-// a dead host. A member that misses a record receives it with the next full state exchange.
+// largeRecords sends own records that do not fit into a packet to members, over streams. Each member has its own sender, so nobody waits
+// for a dead host. A member that misses a record receives it with the next full state exchange.
 type largeRecords struct {
 	encode func(keys []string) []byte
 	send   func(ctx context.Context, to string, addr netip.AddrPort, msg []byte)

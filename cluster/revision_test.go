@@ -11,7 +11,8 @@ import (
 
 func TestRevisionFollowsRecordsAndMembers(t *testing.T) {
 	now := time.Now()
-	n := must(New(Options{Name: "a", Role: Director, Insecure: true, Transport: new(memberlist.MockTransport), now: func() time.Time { return now }}))
+	n := must(New(Options{Name: "a", Role: Director, Insecure: true, Transport: new(memberlist.MockTransport),
+		now: func() time.Time { return now }}))
 	b := &memberlist.Node{Name: "b", Addr: net.IPv4(192, 0, 2, 1), Port: 1, Meta: (&nodeMeta{role: Director, start: 1}).encode()}
 	state := appendRecord([]byte{stateFormat}, recordID{"b", "x/1"}, entry{version: Version{1, 1}, value: []byte("v")})
 	for _, step := range []struct {

@@ -46,7 +46,7 @@ func TestWhetherAScriptMayHaveSentAnEvent(t *testing.T) {
 	for _, c := range []struct {
 		command string
 		want    Outcome
-	}{{"echo sent; exit 1", Unconfirmed}, {"kill -9 $$", Unconfirmed}, {"echo cannot connect; exit 7", Undelivered}, {"exit 75", Undelivered}} {
+	}{{"echo sent; exit 1", Unconfirmed}, {"kill -9 $$", Unconfirmed}, {"echo refused; exit 7", Undelivered}, {"exit 75", Undelivered}} {
 		if err := try(t.Context(), time.Minute, shell(t, c.command), []*Event{{}}); outcomeOf(err) != c.want {
 			t.Errorf("%q: %v has the outcome %d, want %d", c.command, err, outcomeOf(err), c.want)
 		}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Periodic work ends its pauses on a grid, so that the loops of a process share their wake-ups. In Go, a timer that expires on its own costs
-// about ten context switches. A pause is never lengthened for that.
+// Periodic work ends its pauses on a grid, so that the loops of a process share their wake-ups. In Go, a timer that expires on its own
+// costs about ten context switches. A pause is never lengthened for that.
 
 // grid is the spacing of the shared wake-ups.
 const grid = time.Second

@@ -27,7 +27,7 @@ func TestHostNeverFillsTheTerminalOfTheGuest(t *testing.T) {
 		line := &countingLine{Conn: here}
 		host, sent := paceHost(line), []byte(strings.Repeat("GET / HTTP/1.1\r\n", 1000))
 		defer host.Close()
-		go host.Write(sent)
+		go func() { _, _ = host.Write(sent) }()
 		synctest.Wait()
 		if n := line.written.Load(); n != 0 {
 			t.Errorf("the host has sent %d bytes before the guest was ready", n)

@@ -13,7 +13,8 @@ import (
 func TestEncodedHeartbeatsFollowChanges(t *testing.T) {
 	var e heartbeatEncoder
 	sent, large := int64(0), map[string]string{"a": strings.Repeat("x", maxHeartbeat)}
-	for _, b := range []gossip.Heartbeat{{}, {Load: new(int64(1))}, {Load: new(int64(2))}, {Down: map[string]string{"a": "b"}}, {Down: large}, {}} {
+	small := map[string]string{"a": "b"}
+	for _, b := range []gossip.Heartbeat{{}, {Load: new(int64(1))}, {Load: new(int64(2))}, {Down: small}, {Down: large}, {}} {
 		for range 2 {
 			sent++
 			b.Address, b.Sent = netip.MustParseAddr("192.0.2.1"), sent
