@@ -205,6 +205,9 @@ func (s *comparedSite) sequence(rng *rand.Rand, first, repair, second string) *c
 		secondVictim = s.bystander()
 	}
 	a, b := s.pickFault(rng, first, s.bystander()), s.pickFault(rng, second, secondVictim)
+	if second == theVIP { // which every site notices
+		a.disturbance = portCloses
+	}
 	pause := pickPause(rng)
 	steps := []step{a}
 	switch repair {

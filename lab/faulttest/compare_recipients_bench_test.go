@@ -109,5 +109,5 @@ func (r result) addInboxes(name regression.Recipient, losses []time.Duration, in
 		r[regression.LeftOpen.Of(name)] += float64(s.LeftOpen)
 		pages = slices.Concat(pages, s.Pages)
 	}
-	r[regression.PageDelay.Of(name)] = regression.LongestDelay(losses, pages).Seconds()
+	r[regression.PageDelay.Of(name)] = regression.TotalDelay(losses, pages).Seconds()
 }

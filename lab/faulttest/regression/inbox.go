@@ -20,7 +20,7 @@ var Recipients = []Recipient{Alertmanager, Shared, Local, Failing, Once}
 // The measures of each recipient; see [Measure.Of].
 const (
 	Repeats   Measure = "repeats"    // messages whose key and state it already has
-	PageDelay Measure = "page-delay" // the longest time from a loss to a new key, up to MaxPageDelay
+	PageDelay Measure = "page-delay" // the sum of the times from each loss to a new key
 	LeftOpen  Measure = "left-open"  // keys after the repair
 )
 
@@ -71,8 +71,8 @@ func (in Inbox) Summary() (s Summary) {
 	return s
 }
 
-// LongestDelay returns how long the slowest of some losses has waited for a page.
-func LongestDelay(losses, pages []time.Duration) (longest time.Duration) {
+// TotalDelay returns how long some losses have waited for their pages. A maximum would hide one silent loss behind another.
+func TotalDelay(losses, pages []time.Duration) (total time.Duration) {
 	for _, loss := range losses {
 		delay := MaxPageDelay
 		for _, page := range pages {
@@ -80,7 +80,7 @@ func LongestDelay(losses, pages []time.Duration) (longest time.Duration) {
 				delay = min(delay, page-loss)
 			}
 		}
-		longest = max(longest, delay)
+		total += delay
 	}
-	return longest
+	return total
 }

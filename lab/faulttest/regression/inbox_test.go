@@ -14,10 +14,10 @@ func TestSummaryOfAnInbox(t *testing.T) {
 	}
 }
 
-func TestLongestDelay(t *testing.T) {
+func TestTotalDelay(t *testing.T) {
 	pages := []time.Duration{30, 12, 5}
-	for want, losses := range map[time.Duration][]time.Duration{0: nil, 2: {10}, 10: {10, 20}, MaxPageDelay: {10, 31}} {
-		if got := LongestDelay(losses, pages); got != want {
+	for want, losses := range map[time.Duration][]time.Duration{0: nil, 2: {10}, 12: {10, 20}, 2 + MaxPageDelay: {10, 31}} {
+		if got := TotalDelay(losses, pages); got != want {
 			t.Errorf("%d: got %d, want %d", losses, got, want)
 		}
 	}
