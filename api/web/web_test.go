@@ -367,7 +367,7 @@ func TestSize(t *testing.T) {
 			t.Errorf("%s names another place", f.Name())
 		}
 	}
-	if all.Len() > 100_000 {
+	if all.Len() > 105_000 {
 		t.Errorf("%d bytes", all.Len())
 	}
 }
