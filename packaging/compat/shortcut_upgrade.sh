@@ -81,7 +81,7 @@ await "the release does not use the shortcut" uses_shortcut
 first=$(filters)
 replace_with "$new"
 replace_with "$old"
-await "the release had the filters $first, and now others" has_filters "$first drover_sources"
+await "the release had the filters $first, and now others" has_filters "$first drover_sources drover_sources" # tc prints each name twice
 kill -9 "$director"
 wait "$director" 2>/dev/null
 on_director "$new/drover-director" --remove-filters >>d1.log 2>&1 || fail "the filters cannot be removed"

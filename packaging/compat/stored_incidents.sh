@@ -20,7 +20,8 @@ counts_from() { [ "$(packets "$new/drover" ipvsadm)" -ge "$1" ]; }
 # Since 0.10.0, the file also has the message of an incident, its recipients, ended incidents and planned work.
 has_revisions() { jq -e '.[0].revision' data/incidents.json >/dev/null; }
 # stored FILTER prints a part of the file, or fails if that is missing.
-stored() { jq -ecS "$1" data/incidents.json; }
+# stored omits the fields that 0.11 adds to each incident, and that earlier releases drop.
+stored() { jq -ecS "del(.[].receipts, .[].problems[]?.finding) | $1" data/incidents.json; }
 # A director skips a write that changes nothing, so crash appends a newline, which the next director drops when it writes what it has read.
 crash() { kill -9 "$director"; wait "$director" 2>/dev/null; echo >>data/incidents.json; }
 is_rewritten() { [ "$(wc -l <data/incidents.json)" = 0 ]; }
