@@ -1,6 +1,7 @@
 package keyref
 
 import (
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/conf/distconf"
 )
 
 // trial compares the description of one key with the parser and the schema.
@@ -55,12 +58,18 @@ func (t trial) accept(value any, others ...string) any {
 func (t trial) reject(value any, inSchema bool, others ...string) {
 	t.Helper()
 	text := t.file.document(t.key, value, others...)
-	if _, err := t.file.parse(text); err == nil {
+	if _, err := t.file.parse(text); err == nil && !t.hasEmptyRestriction(value, text) {
 		t.Errorf("the parser accepts %.700s", text)
 	}
 	if inSchema && t.file.validate(text) == nil {
 		t.Errorf("the schema accepts %.700s", text)
 	}
+}
+
+// hasEmptyRestriction reports whether drover validate refuses an empty value, with which a distributor would still start.
+func (t trial) hasEmptyRestriction(value any, text string) bool {
+	c, err := distconf.Parse("f.yaml", []byte(text))
+	return value == `""` && err == nil && strings.Contains(fmt.Sprint(c.Warnings.Refusal()), t.key.name+": is empty")
 }
 
 // example returns the example, or its first element.

@@ -13,7 +13,8 @@ func idOf(w *watch) string {
 	if w.Finding != "" {
 		return w.Finding
 	}
-	p := problem.Problem{Code: w.Code, VIP: w.VIP}
+	kind := problem.Kind{Code: w.Code}
+	p := kind.New(problem.Details{VIP: w.VIP})
 	if p.Is(problem.PortDown, problem.NoListeners, problem.ClientsFailing) && parseLoss(w.ID) == (loss{objectOf(&p), true}) {
 		return lossOfPort(&p).key()
 	}
