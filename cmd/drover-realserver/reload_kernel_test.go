@@ -12,7 +12,7 @@ func TestReloadAtStart(t *testing.T) {
 	w := newWorld(t)
 	t.Setenv("GODEBUG", "inittrace=1") // a line for each initialised package
 	p := w.start()
-	w.eventually("the handler for SIGHUP is installed", func() bool { return logged(p, "/internal/hangup ") })
+	w.eventually("the handler for SIGHUP is installed", func() bool { return logged(p, "/internal/daemon/hangup ") })
 	p.Signal(syscall.SIGHUP)
 	p.Ready()
 	w.eventually("the file is reloaded", func() bool { return logged(p, `why=SIGHUP`) })
