@@ -116,6 +116,13 @@ func (s *Service) Checked() bool { return len(s.Checks) > 0 || s.Pool != "" }
 // another one reply: itself, a router, and a director, which only recognises its own probes.
 const anycastHopLimit = 3
 
+// The filters of a director recognise the packets that other directors send to a VIP by their hop limit: CheckHopLimit for checks, and at
+// most LowHopLimit for echoes and the checks of anycast VIPs.
+const (
+	CheckHopLimit = 255
+	LowHopLimit   = 4
+)
+
 // Place is the destination of a probe. It is comparable.
 type Place struct {
 	To netip.AddrPort
@@ -150,7 +157,7 @@ func (s *Service) Place(c *Check, path CheckPath, d *ipvs.Destination) Place {
 	if path == PathVIP {
 		via := *d
 		via.Port, via.Weight, via.Upper, via.Lower = 0, 1, 0, 0
-		p := Place{To: netip.AddrPortFrom(s.VIP(), port), Via: via}
+		p := Place{To: netip.AddrPortFrom(s.VIP(), port), Via: via, HopLimit: CheckHopLimit}
 		if s.Everywhere && d.Forward == ipvs.DirectRoute {
 			p.HopLimit = anycastHopLimit
 		}

@@ -11,7 +11,7 @@ import (
 // Equal reports whether s and o have equal values in the same order; nil and empty lists are equal.
 func (s *Spec) Equal(o *Spec) bool {
 	return slices.Equal(s.VIPs, o.VIPs) && s.Distribution.Equal(&o.Distribution) && slices.Equal(s.Tickets, o.Tickets) && s.Timeouts == o.Timeouts &&
-		slices.EqualFunc(s.Sources, o.Sources, Source.equal) && equalServices(s.Services, o.Services)
+		slices.EqualFunc(s.Sources, o.Sources, Source.equal) && slices.Equal(s.NeverBan, o.NeverBan) && equalServices(s.Services, o.Services)
 }
 
 func equalServices(a, b []Service) bool {
@@ -28,7 +28,7 @@ func equalServices(a, b []Service) bool {
 
 // Equal reports whether s and o have equal values in the same order.
 func (s *Service) Equal(o *Service) bool {
-	if s.omitsTiming() != o.omitsTiming() {
+	if s.omitsTiming() != o.omitsTiming() || !s.Clients.Equal(&o.Clients) {
 		return false
 	}
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
@@ -40,8 +40,10 @@ func (s *Service) Equal(o *Service) bool {
 // Clone returns a deep copy of the parts of s that can be modified.
 func (s *Spec) Clone() Spec {
 	c := Spec{VIPs: slices.Clone(s.VIPs), Services: slices.Clone(s.Services), Tickets: slices.Clone(s.Tickets), Timeouts: s.Timeouts, Distribution: s.Distribution.clone()}
-	c.Sources = cloneSources(s.Sources)
+	c.Sources, c.NeverBan = cloneSources(s.Sources), slices.Clone(s.NeverBan)
 	for i := range c.Services {
+		c.Services[i].Clients.Allow = slices.Clone(c.Services[i].Clients.Allow)
+		c.Services[i].Clients.Deny = slices.Clone(c.Services[i].Clients.Deny)
 		c.Services[i].Checks = slices.Clone(c.Services[i].Checks)
 		c.Services[i].RealServers = slices.Clone(c.Services[i].RealServers)
 		c.Services[i].DrainedMembers = slices.Clone(c.Services[i].DrainedMembers)

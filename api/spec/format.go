@@ -84,6 +84,9 @@ func (v *VIP) Format() string {
 	if v.Group != DefaultGroup {
 		more += ", group: " + conf.FormatText(v.Group)
 	}
+	if v.Closed {
+		more += ", other_ports: closed"
+	}
 	if more == "" {
 		return prefix(v.Prefix)
 	}
@@ -121,6 +124,9 @@ func (w *writer) spec(s *Spec) {
 	}
 	if text := s.formatAllTimeouts(); text != "" {
 		w.line(0, "timeouts: %s", text)
+	}
+	if len(s.NeverBan) > 0 {
+		w.line(0, "never_ban: %s", prefixList(s.NeverBan))
 	}
 	w.sources(s.Sources)
 	w.distribution(&s.Distribution)
@@ -176,6 +182,9 @@ func (w *writer) service(s *Service) {
 		field("name: %s", conf.FormatText(s.Name))
 	}
 	s.writeKey(field)
+	if s.Clients.Restricts() {
+		field("clients: %s", s.Clients.text())
+	}
 	field("scheduler: %s", s.Scheduler)
 	if names := s.Flags.SchedulerFlags(s.Scheduler); names != "" {
 		field("scheduler_flags: [%s]", strings.ReplaceAll(names, ",", ", "))

@@ -128,6 +128,7 @@ func (s *serviceReader) read() {
 	s.svc.Name = properName(s.r, s.raw.Name, s.nameLimit())
 	s.persistent = s.raw.Persistence.Set
 	s.key()
+	s.clients()
 	s.scheduling()
 	s.persistence()
 	s.forward, s.forwardOK = s.forwarding(s.r, s.raw.Forwarding, ipvs.DirectRoute, true)
@@ -242,6 +243,7 @@ func (s *serviceReader) mark() {
 	k.FWMark = uint32(r.Int(raw.FWMark, "fwmark", 1, math.MaxUint32, 0))
 	s.port = 0 // the kernel's port of such a service
 	s.keyOK = k.FWMark != 0 && family != ""
+	s.rejectClosedVIPs()
 }
 
 // anycast reports whether the VIP of the service is served by all directors at once.

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/drover-lb/drover/internal/conf"
 )
@@ -13,7 +14,8 @@ func LoadSettings(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !raw.Director.Set || raw.Cluster.Set || raw.VIPs.Set || raw.Services.Set || raw.Tickets.Set || raw.Timeouts.Set {
+	others := []bool{raw.Cluster.Set, raw.VIPs.Set, raw.Services.Set, raw.Tickets.Set, raw.Timeouts.Set, raw.NeverBan.Set}
+	if !raw.Director.Set || slices.Contains(others, true) {
 		return nil, fmt.Errorf("%s must have exactly the settings of a standalone director", path)
 	}
 	raw.VIPs.Set, raw.Services.Set = true, true

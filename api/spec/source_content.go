@@ -48,7 +48,7 @@ const notInSource = "is not available in a source: remove it, or define the serv
 
 func confineVIP(r *conf.Reader, v *rawVIP, p netip.Prefix, within *Source) {
 	switch a := p.Addr(); {
-	case v.Interface.Set || v.Group.Set || v.Announce.Set || !p.IsSingleIP():
+	case slices.Contains([]bool{v.Interface.Set, v.Group.Set, v.Announce.Set, v.OtherPorts.Set}, true) || !p.IsSingleIP():
 		r.Errorf(v.Address.Pos, "", "a VIP of a source has only an address: write %s", a)
 	case within != nil && !within.Contains(a):
 		r.Errorf(v.Address.Pos, "address", "%s is not one of the addresses of source %s: must be in %s", a, within.Name, within.Ranges())

@@ -20,6 +20,7 @@ type Spec struct {
 	Tickets  []PoolTickets // pools that do not use the defaults
 	Timeouts ipvs.Timeouts // of connections in the kernel
 	Sources  []Source
+	NeverBan []netip.Prefix // clients to which no ban applies
 
 	Distribution Distribution
 }
@@ -33,6 +34,8 @@ type VIP struct {
 	Group string
 	// Announce is how clients reach the VIP.
 	Announce Announcement
+	// Closed is set if directors refuse new connections to the ports that have no service or listener.
+	Closed bool
 }
 
 // Announcement is the method by which a VIP is announced.
@@ -73,6 +76,8 @@ type Service struct {
 	ipvs.Service
 	// Ports is set for a service with several ports, whose key is a firewall mark. [Service.VIP] returns the address of both kinds.
 	Ports Ports
+	// Clients selects who may connect.
+	Clients Clients
 	// Tunnel is the encapsulation for the members of Pool.
 	Tunnel Tunnel
 	// Pool is a pool whose members are added to RealServers; "" for none.
@@ -92,6 +97,9 @@ type Service struct {
 	// service; see [Service.ToleratesShortFaults].
 	TimingOmitted bool
 }
+
+// Hashes reports whether the scheduler selects a server by the client's address alone, so that it needs no entry to find it again.
+func (s *Service) Hashes() bool { return s.Scheduler == "sh" || s.Scheduler == "mh" }
 
 // RealServer is a destination of a service.
 type RealServer struct {
@@ -187,4 +195,9 @@ type File struct {
 	Warnings conf.Errors
 
 	reserved map[netip.Addr]bool // after [File.WithSources], the addresses of the specification itself
+}
+
+// HasVIPsOn reports whether packets for VIPs arrive on an interface, which may have no address while this director is a standby.
+func (f *File) HasVIPsOn(name string) bool {
+	return name != Loopback && (name == f.Director.Interface || slices.ContainsFunc(f.Spec.VIPs, func(v VIP) bool { return v.Interface == name }))
 }

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"go4.org/netipx"
 )
 
 // Parse returns the shortest list of prefixes for an address, a prefix, or a range FIRST-LAST.
@@ -29,7 +31,7 @@ func Parse(text string) ([]netip.Prefix, error) {
 	case last.Less(first):
 		return nil, fmt.Errorf("the range ends before it begins: write %s-%s", last, first)
 	}
-	return cover(netip.PrefixFrom(first, 0).Masked(), first, last), nil
+	return netipx.IPRangeFrom(first, last).Prefixes(), nil
 }
 
 func parseAddr(text string) netip.Addr {
@@ -40,27 +42,8 @@ func parseAddr(text string) netip.Addr {
 	return a.Unmap()
 }
 
-// cover returns the parts of p that are between first and last, inclusive.
-func cover(p netip.Prefix, first, last netip.Addr) []netip.Prefix {
-	switch {
-	case Last(p).Less(first) || last.Less(p.Addr()):
-		return nil
-	case !p.Addr().Less(first) && !last.Less(Last(p)):
-		return []netip.Prefix{p}
-	}
-	low, high := halves(p)
-	return append(cover(low, first, last), cover(high, first, last)...)
-}
-
 // Last returns the highest address of a prefix.
-func Last(p netip.Prefix) netip.Addr {
-	b := p.Addr().AsSlice()
-	for i := p.Bits(); i < len(b)*8; i++ {
-		b[i/8] |= 0x80 >> (i % 8)
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return a
-}
+func Last(p netip.Prefix) netip.Addr { return netipx.PrefixLastIP(p) }
 
 func halves(p netip.Prefix) (low, high netip.Prefix) {
 	low = netip.PrefixFrom(p.Addr(), p.Bits()+1)

@@ -48,6 +48,7 @@ const (
 	Sync        = "sync"        // of connections, before preempting
 	Timeouts    = "timeouts"    // of connections, set by an operator
 	Zero        = "zero"        // counters reset by an operator
+	Ban         = "ban"         // clients were banned, or bans were lifted
 	Verdict     = "verdict"     // the site became healthy, degraded or critical
 	RoleHook    = "hook"        // a role hook has failed or recovered
 	Notify      = "notify"      // a sink has failed or recovered
@@ -58,12 +59,12 @@ const (
 // Kinds lists the kinds that all selects. A file can also select [Incident], which repeats them for people.
 var Kinds = []string{
 	Role, Health, Drain, Weights, Tracker, Conflict, Election, Late, Spec, Gossip, Handover, Maintenance, BGP, Keys, Reload, Sync, Timeouts,
-	Zero, Notify, Verdict, RoleHook,
+	Zero, Notify, Verdict, RoleHook, Ban,
 }
 
-// optional are the kinds that sinks receive only if selected: operations that do not affect traffic, problems that
+// optional are the kinds that sinks receive only if selected: routine operations, problems that
 // resolve themselves, and failing sinks, because further events could make more of them fail.
-var optional = []string{Weights, Sync, Timeouts, Zero, Notify}
+var optional = []string{Weights, Sync, Timeouts, Zero, Notify, Ban}
 
 // DefaultKinds returns the kinds that a sink receives by default.
 func DefaultKinds() []string {
