@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// hopLimit lets an echo pass a few routers, and keeps it from travelling far if the gateway sends it to the uplink.
+	// hopLimit lets an echo pass a few routers, and keeps it from travelling far if the gateway sends it to the uplink. The filters of
+	// directors only recognise an echo up to spec.LowHopLimit.
 	hopLimit = 4
 	// tunnelHopLimit is for the outer header, because a real server may be far away.
 	tunnelHopLimit = 64

@@ -602,7 +602,7 @@ func TestRemove(t *testing.T) {
 	must(t, f.Set([]string{"eth0", "lo"}, all))
 	l, err := netlink.LinkByName("eth0")
 	must(t, err)
-	passAll, err := tcfilter.Mark(nil).Load("other", true)
+	passAll, err := tcfilter.Mark(nil, 0).Load("other", true)
 	must(t, err)
 	defer passAll.Close()
 	for _, a := range []netlink.FilterAttrs{{Handle: 1, Priority: 1}, {Handle: tcfilter.FenceIngress.Handle, Priority: 2}} {

@@ -42,7 +42,7 @@ func (m *marks) assign(used map[via]bool) {
 	})
 	next := uint32(0)
 	for _, v := range fresh {
-		for taken[m.first+next] {
+		for taken[m.first+next] || m.first+next == spec.RefusalMark(m.first) {
 			next++
 		}
 		if next >= spec.CheckMarks {

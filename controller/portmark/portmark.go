@@ -3,17 +3,14 @@
 package portmark
 
 import (
-	"cmp"
 	"errors"
 	"maps"
-	"math"
 	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
-	"github.com/drover-lb/drover/ipvs"
 )
 
 // Marker implements [controller.PortMarker] in the network namespace of the process.
@@ -44,16 +41,14 @@ func (m *Marker) Mark(f *spec.File) (repaired []string, err error) {
 	want := make(map[int]*tcfilter.Program)
 	if len(entries) > 0 {
 		if !slices.Equal(entries, m.entries) {
-			m.entries, m.program = entries, tcfilter.Mark(entries)
+			m.entries, m.program = entries, tcfilter.Mark(entries, spec.RefusalMark(f.Director.CheckMark))
 		}
-		uplinks, err := h.Uplinks()
+		links, err := h.UplinksAnd(f.HasVIPsOn)
 		if err != nil {
 			return nil, err
 		}
-		for _, l := range h.Links {
-			if slices.Contains(uplinks, l) || hasVIPs(f, l.Attrs().Name) {
-				want[l.Attrs().Index] = m.program
-			}
+		for _, l := range links {
+			want[l.Attrs().Index] = m.program
 		}
 	}
 	repaired, failed := m.filters.Apply(h, want)
@@ -94,7 +89,6 @@ func entriesOf(s *spec.Spec) (out []tcfilter.Entry) {
 // sourceEntries closes the VIPs of sources, except for the ports of their services. A source's program could otherwise expose the
 // director's own programs at any address. A VIP without services is meant for these.
 func sourceEntries(f *spec.File) (out []tcfilter.Entry) {
-	const ftpData, ftp, unprivileged = 20, 21, 1024
 	closed := make(map[netip.Addr]bool)
 	for i := range f.Spec.Services {
 		svc := &f.Spec.Services[i]
@@ -104,30 +98,10 @@ func sourceEntries(f *spec.File) (out []tcfilter.Entry) {
 		if !closed[svc.Addr] {
 			closed[svc.Addr], out = true, append(out, tcfilter.Closed(svc.Addr))
 		}
-		open := func(first, last uint16) {
-			out = append(out, tcfilter.Entry{Addr: svc.Addr, Protocol: uint8(svc.Protocol), First: first, Last: last})
-		}
-		switch {
-		case svc.Port == 0:
-			open(0, math.MaxUint16)
-		case svc.Port == ftp && svc.Protocol == ipvs.TCP && forwardsFTPData(svc):
-			open(ftpData, ftp)
-			open(unprivileged, math.MaxUint16)
-		default:
-			open(svc.Port, svc.Port)
+		own, spare := svc.PortRanges()
+		for _, r := range slices.Concat(own, spare) {
+			out = append(out, tcfilter.Entry{Addr: svc.Addr, Protocol: uint8(svc.Protocol), First: r.First, Last: r.Last})
 		}
 	}
 	return out
-}
-
-// forwardsFTPData reports whether IPVS forwards the data connections of a service on port 21. Otherwise it passes them to the host.
-func forwardsFTPData(svc *spec.Service) bool {
-	return svc.Flags&ipvs.Persistent != 0 ||
-		slices.ContainsFunc(svc.RealServers, func(r spec.RealServer) bool { return r.Forward == ipvs.Masq })
-}
-
-// hasVIPs reports whether packets for VIPs arrive on an interface, which may have no address while this director is a standby.
-func hasVIPs(f *spec.File, name string) bool {
-	return name != spec.Loopback && (name == f.Director.Interface ||
-		slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return cmp.Or(v.Interface, f.Director.Interface) == name }))
 }

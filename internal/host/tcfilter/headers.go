@@ -181,7 +181,7 @@ func (w *Writer) parseTransport(f *Family, size int32, later, truncated string) 
 	} else {
 		w.skipExtensions(later, truncated)
 	}
-	w.read(StackTransport, size, truncated)
+	w.ReadOr(StackTransport, size, truncated)
 }
 
 // skipExtensions skips an IPv6 header with its extension headers. If there are too many, register 8 has the number of the next one.
@@ -196,7 +196,7 @@ func (w *Writer) skipExtensions(later, truncated string) {
 		}
 		w.Add(asm.JNE.Imm(asm.R8, unix.IPPROTO_DSTOPTS, done))
 		w.Label(extension)
-		w.read(stackExtension, 8, truncated)
+		w.ReadOr(stackExtension, 8, truncated)
 		w.Add(
 			asm.LoadMem(asm.R1, asm.RFP, stackExtension+1, asm.Byte), // the length beyond 8 bytes, in units of 8
 			asm.JEq.Imm(asm.R8, unix.IPPROTO_FRAGMENT, fragment),
@@ -240,9 +240,10 @@ func (w *Writer) Address(f *Family, to, from int16) {
 }
 
 // Read copies size bytes at the offset in register 7 to the stack, or jumps to [Miss].
-func (w *Writer) Read(to int16, size int32) { w.read(to, size, Miss) }
+func (w *Writer) Read(to int16, size int32) { w.ReadOr(to, size, Miss) }
 
-func (w *Writer) read(to int16, size int32, truncated string) {
+// ReadOr is like Read, but jumps to another label.
+func (w *Writer) ReadOr(to int16, size int32, truncated string) {
 	w.load(to, size)
 	if w.Ethernet {
 		w.Add(asm.JNE.Imm(asm.R0, 0, truncated))

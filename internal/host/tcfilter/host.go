@@ -117,6 +117,14 @@ func (h *Host) Uplinks() ([]netlink.Link, error) {
 	}), nil
 }
 
+// UplinksAnd is like Uplinks, and also returns the interfaces whose names satisfy more.
+func (h *Host) UplinksAnd(more func(name string) bool) ([]netlink.Link, error) {
+	uplinks, err := h.Uplinks()
+	return slices.DeleteFunc(slices.Clone(h.Links), func(l netlink.Link) bool {
+		return !slices.Contains(uplinks, l) && !more(l.Attrs().Name)
+	}), err
+}
+
 func clsact(l netlink.Link) *netlink.Clsact {
 	return &netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
 		LinkIndex: l.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT}}

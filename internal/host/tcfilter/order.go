@@ -10,9 +10,9 @@ import (
 )
 
 // early lists the ingress filters that run before Drover's others, in their order. The watcher of handshakes must see the packets that
-// later ones take. A spliced packet must not take the shortcut to its distributor, which would send it back. The shortcut's packets need
-// none of the remaining filters.
-var early = [][]Filter{{Handshakes}, {ForwardIngress, TranslateIngress}, {ShortcutIngress}}
+// later ones take. A refused client must reach none that forwards. A spliced packet must not take the shortcut to its distributor, which
+// would send it back. The shortcut's packets need none of the remaining filters.
+var early = [][]Filter{{Handshakes}, {Clients}, {ForwardIngress, TranslateIngress}, {ShortcutIngress}}
 
 // rank returns the index in early for the name of a program, or its length.
 func rank(name string) int {
@@ -79,11 +79,27 @@ func (k *hook) checkRank(id ebpf.ProgramID) error {
 	switch k.Filter {
 	case ShortcutIngress:
 		return k.checkShortcut(id)
+	case Clients:
+		return k.checkForwarders(id)
 	case ForwardIngress, TranslateIngress: // a new tc filter is always the first, so the shortcut cannot follow these by itself
 		list := k.leadingTC()
 		own := slices.IndexFunc(list, func(p program) bool { return p.id == id })
 		if slices.ContainsFunc(list[:max(own, 0)], func(p program) bool { return p.name == ShortcutIngress.Name }) {
 			return fmt.Errorf("the filter %s runs before it", ShortcutIngress.Name)
+		}
+	}
+	return nil
+}
+
+// checkForwarders returns an error if a filter that forwards packets runs before an instance.
+func (k *hook) checkForwarders(id ebpf.ProgramID) error {
+	list := k.leadingTCX()
+	if !slices.Contains(k.tcx.programs, id) {
+		list = k.leadingTC()
+	}
+	for _, p := range list[:max(slices.IndexFunc(list, func(p program) bool { return p.id == id }), 0)] {
+		if r := rank(p.name); r > rank(k.Name) && r < len(early) {
+			return fmt.Errorf("the filter %s runs before it", p.name)
 		}
 	}
 	return nil

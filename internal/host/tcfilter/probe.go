@@ -21,6 +21,9 @@ const (
 	probePause    = 2 * time.Millisecond
 )
 
+// ErrNoTestPacket is wrapped by the error for a filter that is attached in its place, but has not received its probe.
+var ErrNoTestPacket = errors.New("a test packet does not reach it")
+
 // probe has what a program needs to recognise its probes.
 type probe struct {
 	token   int32
@@ -79,5 +82,5 @@ func (in *Instance) verify(h *Host, l netlink.Link, egress bool) error {
 			time.Sleep(probePause)
 		}
 	}
-	return errors.New("a test packet does not reach it")
+	return ErrNoTestPacket
 }

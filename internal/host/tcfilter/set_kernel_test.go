@@ -17,7 +17,7 @@ import (
 	ft "github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 
-var marks = Mark([]Entry{{ft.VIP4, tcp, 80, 81, 7}})
+var marks = Mark([]Entry{{ft.VIP4, tcp, 80, 81, 7}}, keptMark)
 
 func must(t *testing.T, err error) {
 	t.Helper()

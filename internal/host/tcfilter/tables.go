@@ -92,8 +92,8 @@ func (w *Writer) keyOf(f *Family, address int16) {
 // fragmented packet, it marks the first fragment, which suffices for the reassembled one. An ICMP error gets the mark of the
 // connection that it refers to. The value 0 leaves the mark as it is. At the address of a [Closed] entry, packets without a value are
 // dropped, except for ICMP that refers to no connection. So are first fragments without their ports, and packets from port 20, which IPVS
-// never schedules and passes to the programs of the host.
-func Mark(entries []Entry) *Program {
+// never schedules and passes to the programs of the host. A packet that already has the mark keep retains it.
+func Mark(entries []Entry, keep uint32) *Program {
 	const unreachable4, exceeded4, lastError6 = 3, 11, 127 // RFC 792; RFC 4443, section 2.1
 	const ftpData = 20
 	return withTable(entries, func(w *Writer, table int) asm.Instructions {
@@ -123,6 +123,7 @@ func Mark(entries []Entry) *Program {
 		w.Label("keyed")
 		w.Lookup(table, stackKey, "block")
 		w.Add(asm.LoadMem(asm.R1, asm.R0, 0, asm.Word).WithSymbol("found"), asm.JEq.Imm(asm.R1, 0, Miss))
+		w.Add(asm.LoadMem(asm.R2, asm.R6, OffMark, asm.Word), asm.JEq.Imm32(asm.R2, int32(keep), Miss))
 		w.Add(asm.StoreMem(asm.R6, OffMark, asm.R1, asm.Word))
 		w.Return(Continue)
 		w.Add(asm.StoreImm(asm.RFP, stackPort+1, 0, asm.Byte).WithSymbol("block"), asm.StoreImm(asm.RFP, stackBlock, 1, asm.Byte))

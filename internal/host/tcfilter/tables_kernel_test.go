@@ -31,7 +31,7 @@ func loadBoth(t *testing.T, p *Program) map[bool]*ebpf.Program {
 }
 
 func TestMark(t *testing.T) {
-	programs := loadBoth(t, Mark([]Entry{{ft.VIP4, tcp, 50001, 51000, 7}, {ft.VIP6, tcp, 50001, 51000, 7}}))
+	programs := loadBoth(t, Mark([]Entry{{ft.VIP4, tcp, 50001, 51000, 7}, {ft.VIP6, tcp, 50001, 51000, 7}}, keptMark))
 	ft.Each(t, func(t *testing.T, f *ft.Form, ethernet bool) {
 		vip, client, _ := f.Addresses()
 		to := func(port uint16) []byte { return ft.Segment(1234, port, 2, 1460) }
@@ -63,7 +63,7 @@ func TestMark(t *testing.T) {
 }
 
 func TestClosedAddress(t *testing.T) {
-	programs := loadBoth(t, Mark([]Entry{Closed(ft.VIP4), Closed(ft.VIP6), {ft.VIP4, tcp, 80, 80, 0}, {ft.VIP6, tcp, 80, 80, 0}}))
+	programs := loadBoth(t, Mark([]Entry{Closed(ft.VIP4), Closed(ft.VIP6), {ft.VIP4, tcp, 80, 80, 0}, {ft.VIP6, tcp, 80, 80, 0}}, keptMark))
 	ft.Each(t, func(t *testing.T, f *ft.Form, ethernet bool) {
 		vip, client, server := f.Addresses()
 		to := func(port uint16) []byte { return ft.Segment(1234, port, 2, 1460) }
@@ -142,4 +142,17 @@ func TestClampMSS(t *testing.T) {
 			}
 		}
 	})
+}
+
+const keptMark = 0xd2007fff
+
+// The filter against floods may run first, and its mark must reach IPVS.
+func TestMarkKeepsOneMark(t *testing.T) {
+	p := loadBoth(t, Mark([]Entry{{ft.VIP4, tcp, 80, 81, 7}}, keptMark))[true]
+	frame := ft.Forms[0].Frame(ft.Client4, ft.VIP4, tcp, ft.Segment(40000, 80, 0x10, 0))
+	for before, want := range map[uint32]uint32{0: 7, 5: 7, keptMark: keptMark} {
+		if got := ft.Run(t, p, frame, before).Mark; got != want {
+			t.Errorf("mark %#x: got %#x, want %#x", before, got, want)
+		}
+	}
 }

@@ -29,6 +29,9 @@ var (
 	ChecksEgress  = Filter{Name: "drover_checks", Handle: 0xd0c4, Egress: true}
 	Ports         = Filter{Name: "drover_ports", Handle: 0xd0a7}
 	OwnSources    = Filter{Name: "drover_sources", Handle: 0xd05a}
+	Clients       = Filter{Name: "drover_admit", Handle: 0xd0ac}
+	ClosedPorts   = Filter{Name: "drover_closed", Handle: 0xd0c1}
+	Flood         = Filter{Name: "drover_flood", Handle: 0xd0f1}
 	TunnelVIPs    = Filter{Name: "drover_vips", Handle: 0xd0ad}
 	TunnelMSS     = Filter{Name: "drover_mss", Handle: 0xd055, Egress: true}
 
