@@ -250,3 +250,14 @@ func (r *pageReader) Read(b []byte) (int, error) {
 	r.split = n == len(b)
 	return n, err
 }
+
+// CountEntries returns the number of connections and templates that a listing counts for its destinations.
+func CountEntries(services []ServiceEntry) (n int64) {
+	for i := range services {
+		for j := range services[i].Destinations {
+			c := &services[i].Destinations[j].Counts
+			n += int64(c.Active) + int64(c.Inactive) + int64(c.Persistent)
+		}
+	}
+	return n
+}

@@ -30,6 +30,13 @@ const (
 	KindSplice        byte = 40 // datagrams of package directreturn, between the agents of a distributor and of its servers
 )
 
+// Kinds of requests among directors about clients.
+const (
+	KindBans           byte = 50 // for the bans that the sender lacks
+	KindFetchBans      byte = 51 // that the receiver fetch the bans of the sender
+	KindWhoIsConnected byte = 52 // for the clients in the connection table
+)
+
 // Calls. Those with the types of a component are declared there.
 const (
 	DistributionCall = Call[[]byte, *Distribution](KindDistribution)

@@ -18,7 +18,8 @@ type Trackers struct {
 	List     []Tracker `json:"list,omitempty"`
 	// Blind has the groups with a service whose checks all fail on this director, and the directors on which they have last passed.
 	Blind map[string][]string `json:"blind,omitempty"`
-	// Modules has, by group, the kernel modules that its services need and this director lacks: ip_vs, or scheduler modules.
+	// Modules has, by group, the kernel modules that its services need and this director lacks: ip_vs, scheduler modules, or bpf if it
+	// cannot enforce lists of clients.
 	Modules map[string][]string `json:"missing_modules,omitempty"`
 }
 

@@ -140,6 +140,10 @@ var (
 		Manual: "the [BPF filter](../where-it-runs.md#other-bpf-programs) for the replies to a director's checks does not run"})
 	ResetFilter = define(Kind{Code: "reset_filter", Severity: Degraded, Phrase: "a BPF filter does not run",
 		Manual: "the BPF filter that suppresses resets during a handover does not run"})
+	ClientFilter = define(Kind{Code: "client_filter", Severity: Degraded, Phrase: "a director cannot refuse clients",
+		Manual: "a director serves without enforcing [bans, closed ports, or the limit against floods](../clients.md)"})
+	TableFull = define(Kind{Code: "table_full", Severity: Degraded, Phrase: "the connection table fills the memory",
+		Manual: "the connection table [nears the memory](../clients.md#floods) of the smallest director; critical while new flows are refused"})
 	TunnelSources = define(Kind{Code: "tunnel_sources", Severity: Degraded, Phrase: "too many tunnel sources",
 		Manual: "tunnels have more source addresses than agents accept"})
 	SourceStale = define(Kind{Code: "source_stale", Severity: Degraded, Phrase: "a source is not maintained",
@@ -186,6 +190,9 @@ var (
 		Manual: "no service or distributor has the pool of an agent a minute after its start; degraded on that real server"})
 	NeverServed = define(Kind{Code: "never_served", Severity: Notice, Phrase: "no client was served",
 		Manual: "a service has never served a client, and attempts fail; critical if no real server has a default route"})
+	NetworkBlocked = define(Kind{Code: "network_blocked", Severity: Notice,
+		Manual: "the connections from one public network do not reach IPVS, as after a ban in a director's firewall, and most clients are " +
+			"served"})
 	TrafficEnded = define(Kind{Code: "traffic_ended", Severity: Notice,
 		Manual: "heavy traffic has stopped"})
 	NotWatched = define(Kind{Code: "not_watched", Severity: Notice,

@@ -3,6 +3,7 @@ package gossiptest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"testing"
@@ -14,6 +15,12 @@ import (
 
 // Key is the key of the cluster.
 var Key = []byte("0123456789abcdef")
+
+// The addresses of the first two nodes that join a network, as seeds.
+var (
+	First  = fmt.Sprint("10.0.0.1:", clustertest.Port)
+	Second = fmt.Sprint("10.0.0.2:", clustertest.Port)
+)
 
 // Join starts a node that ends with the test, or earlier by stop. The test must run in a bubble of testing/synctest.
 func Join(t *testing.T, net *clustertest.Network, name string, role cluster.Role, seeds ...string) (n *cluster.Node, stop func()) {

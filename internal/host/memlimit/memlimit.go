@@ -13,10 +13,7 @@ import (
 // Of returns the lowest of the host's memory and the limits of the process's control group and its ancestors, in bytes. root is the root
 // of the file system. The result is 0 if none of them can be read.
 func Of(root fs.FS) int64 {
-	var limits []int64
-	if words := strings.Fields(read(root, "proc/meminfo")); len(words) > 1 && words[0] == "MemTotal:" {
-		limits = append(limits, positive(words[1])<<10)
-	}
+	limits := []int64{OfHost(root).Total}
 	for dir, files := range groups(root) {
 		for _, name := range files {
 			limits = append(limits, positive(read(root, path.Join(dir, name))))
