@@ -49,6 +49,10 @@ func (l *ledger) evaluate(s *site, now time.Time) findings {
 				out.add(e, &c.failures, stage, s.serverProblem(e, &c))
 			}
 			if v := e.vote(stage, convicted, now); e.alarm(&v, now) {
+				if network := v.blockedNetwork(); network.IsValid() {
+					out.add(e, new(failures), stage, s.blockedProblem(e, &v, network))
+					continue
+				}
 				p := s.endpointProblem(e, &v)
 				p.Total = p.Total && !l.servesOtherPort(e, stage, v.first)
 				out.add(e, &v.failures, stage, p)

@@ -56,7 +56,11 @@ type Options struct {
 	// Table returns the IPVS table.
 	Table func(context.Context) ([]ipvs.ServiceEntry, error)
 	// Settings returns the current options of this director.
-	Settings  func() *spec.Options
+	Settings func() *spec.Options
+	// Refuses reports whether this director drops the packets of a client on purpose.
+	Refuses func(client netip.Addr, to netip.AddrPort) bool
+	// Replied is called for each client that has acknowledged data, which a forged one cannot do by chance.
+	Replied   func(client netip.Addr)
 	Clustered bool
 	Log       *slog.Logger
 }
@@ -314,8 +318,8 @@ func (m *Monitor) Watch() {
 	}
 }
 
-// scan records the outcomes of clients. It skips connections from directors, which are checks. Unless current is set, this director
-// may serve more VIPs than it knows.
+// scan records the outcomes of clients. It skips refused ones, and connections from directors, which are checks. Unless current is set,
+// this director may serve more VIPs than it knows.
 func (m *Monitor) scan(s *site, current bool, now time.Time) {
 	if len(m.outcomes)+len(m.paths.doubted) > 0 && (m.subnets == nil || m.round%countsRounds == 0) {
 		m.subnets = ownSubnets()
@@ -327,7 +331,14 @@ func (m *Monitor) scan(s *site, current bool, now time.Time) {
 		if o.OK && !held && current || !o.OK && (!held || !o.Start.After(since)) {
 			continue // its other packets may have arrived at another director
 		}
-		if client := o.Client.Addr(); !s.hosts[client] && m.ledger.add(o, m.subnets.contains(client), now) && room > 0 {
+		client := o.Client.Addr()
+		if s.hosts[client] || m.o.Refuses(client, o.VIP) {
+			continue
+		}
+		if o.OK && o.Stage == handshake.Reply {
+			m.o.Replied(client)
+		}
+		if m.ledger.add(o, m.subnets.contains(client), now) && room > 0 {
 			m.watcher.Prefer(client)
 			room--
 		}
@@ -432,6 +443,11 @@ func (m *Monitor) adoptClients(now time.Time) {
 		}
 		list, _ := knownRecord.Decode(m.o.Node, &r) // empty if it is invalid
 		m.adopted[r.Node] = r.Version
+		for _, x := range list {
+			for _, a := range x.Replied {
+				m.o.Replied(a)
+			}
+		}
 		for _, a := range m.ledger.adopt(list, now) {
 			if m.watcher != nil {
 				m.watcher.Prefer(a)
