@@ -10,5 +10,5 @@ func (t *table) problems() (out []directorstatus.Problem) {
 			out = append(out, directorstatus.Problem{Code: directorstatus.MixedFamilies, Service: s.Name, Text: why})
 		}
 	}
-	return out
+	return append(out, t.lists.problems()...)
 }

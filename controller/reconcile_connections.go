@@ -24,6 +24,9 @@ type Witnesses interface {
 	Restore(servers []netip.Addr)
 	// Lacks reports whether the table of this director may lack connections that others know.
 	Lacks() bool
+	// MissesConnections reports whether a takeover now may bring connections that are not in the table. At the first start of a cluster,
+	// there are none.
+	MissesConnections() bool
 	// FollowsBusyHolder reports whether this is a standby that would take over a busy site.
 	FollowsBusyHolder() bool
 }
@@ -34,6 +37,7 @@ func (noWitnesses) Ask([]netip.Addr) map[netip.Addr]bool { return nil }
 func (noWitnesses) Recovering() bool                     { return false }
 func (noWitnesses) Restore([]netip.Addr)                 {}
 func (noWitnesses) Lacks() bool                          { return false }
+func (noWitnesses) MissesConnections() bool              { return false }
 func (noWitnesses) FollowsBusyHolder() bool              { return false }
 func (noWitnesses) Fetched() bool                        { return false }
 

@@ -189,6 +189,9 @@ func (g *vipGroups) becomeActive(ctx context.Context, rc roleChange, anew bool) 
 	}
 	g.handover.Soon.Reset(0)
 	g.backupOnly() // before packets may arrive
+	if anew && g.noteTakeover(rc.group) {
+		g.requestPass(0)
+	}
 	if rc.group == AnycastGroup {
 		g.acceptAnycast()
 	}

@@ -124,6 +124,7 @@ type table struct {
 	readings    chan func() bool // see readConnections
 	drains      drains
 	localOnly   localOnly
+	lists       clientLists
 	absent      absentMembers
 	paths       paths
 	oldPaths    oldPaths
@@ -146,6 +147,8 @@ type publishedTable struct {
 
 	rejected          map[ipvs.Key]error // see rejectedServices
 	missingSchedulers map[ipvs.Key]string
+	unenforced        []ipvs.Key // see [clientLists.unenforced]
+	listsRun          bool
 }
 
 var _ tableState = (*table)(nil)
@@ -383,7 +386,7 @@ func (t *table) correct(ctx context.Context, have plan.State) {
 		t.keepPersistent(t.file.Director.KeepPersistent && t.drainsPersistent())
 	}
 	p := plan.Diff(t.want, have, t.ownership())
-	checks := t.opts.Health.Private()
+	checks := t.lists.addRefusal(t.opts.Health.Private(), t.file)
 	if t.vips.sendsConnections() {
 		checks = t.private // deleting the services of the checks would drop their connections in the kernel, and other directors would not learn that these have ended
 	}
@@ -704,7 +707,7 @@ func (t *table) desiredFor(have plan.State) plan.State {
 	if !t.read {
 		t.absent.adopt(&t.file.Spec, have, now)
 	}
-	return t.localOnly.restrict(t.absent.addTo(t.paths.apply(want, t.drains.released), &t.file.Spec, now))
+	return t.localOnly.restrict(t.lists.close(t.absent.addTo(t.paths.apply(want, t.drains.released), &t.file.Spec, now)))
 }
 
 // vipOf returns the address of a service; invalid for one by the user's own mark.
@@ -745,7 +748,9 @@ func (t *table) publish() {
 	}
 	p.served = sync.OnceValue(p.servedAddresses)
 	p.rejected, p.missingSchedulers = t.rejectedServices()
-	if old := t.published.Swap(p); old != nil && !maps.Equal(old.missingSchedulers, p.missingSchedulers) {
+	p.unenforced, p.listsRun = t.lists.unenforced(), t.lists.state.ListsRun
+	old := cmp.Or(t.published.Swap(p), p)
+	if !maps.Equal(old.missingSchedulers, p.missingSchedulers) || !slices.Equal(old.unenforced, p.unenforced) {
 		wakeup.Signal(t.schedulersChanged)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/api/directorstatus"
@@ -53,6 +54,9 @@ type vipGroups struct {
 	writeState func(owned.State)
 	// summarize reports the state of the VIPs and roles, and the reason if IPVS may not forward anything.
 	summarize func(vips string, blocked error)
+
+	// blindSince is when this director last took over with an incomplete table; nil if that no longer matters.
+	blindSince atomic.Pointer[time.Time]
 
 	roleChanges chan roleChange
 	renewNow    chan struct{} // capacity 1

@@ -19,4 +19,6 @@ const (
 	MixedFamilies ProblemCode = "mixed-families" // in combination with connection synchronisation
 	PortsUnmarked ProblemCode = "ports-unmarked"
 	PortsOpen     ProblemCode = "ports-open" // of the director, at the VIPs of sources
+
+	ListsUnenforced ProblemCode = "clients-unenforced" // so the service has no real servers on this director
 )

@@ -62,6 +62,7 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 			switch {
 			case strings.HasSuffix(s.Key, ".accept_local"): // only matters if IPVS forwards the health checks, which then report the problem themselves
 			case strings.HasSuffix(s.Key, ".sloppy_tcp") && file.Unknown: // depends on the schedulers in the specification, which could not be read
+			case s.Key == sysctls.SloppyTCP && f.Director.Director.Sysctls && sysctls.SloppyAfterTakeover(&file.Spec, file.Cluster.Sync.Enabled):
 			case strings.HasSuffix(s.Key, ".expire_quiescent_template") && file.Director.KeepPersistent: // follows the drains
 			default:
 				out = append(out, s.Row)

@@ -168,7 +168,7 @@ func needsSloppyTCP(s *spec.Spec, synced bool) bool {
 	for i := range s.Services {
 		switch x := &s.Services[i]; {
 		case x.Protocol != ipvs.TCP && x.FWMark == 0:
-		case x.Scheduler != "sh" && x.Scheduler != "mh":
+		case !x.Hashes():
 			other = true
 		case !synced || x.Pool == "" || x.Everywhere:
 			return true
@@ -177,4 +177,15 @@ func needsSloppyTCP(s *spec.Spec, synced bool) bool {
 		}
 	}
 	return hashing && !other
+}
+
+// SloppyTCP makes IPVS schedule the segments of unknown TCP connections.
+const SloppyTCP = "net.ipv4.vs.sloppy_tcp"
+
+// SloppyAfterTakeover reports whether [OfCluster] sets [SloppyTCP] only for the connections that a takeover can lose. A director then turns
+// it off at other times. With anycast, routers can move a connection at any time.
+func SloppyAfterTakeover(s *spec.Spec, synced bool) bool {
+	return needsSloppyTCP(s, synced) && !slices.ContainsFunc(s.Services, func(x spec.Service) bool {
+		return x.Everywhere && x.Hashes() && x.Transport() == ipvs.TCP
+	})
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
+// filterModule stands for whatever a director lacks to enforce the lists of clients.
+const filterModule = "bpf"
+
 // NeedsIPVS reports whether this director runs without IPVS, although the specification or one of its sources has services.
 func (s *Standings) NeedsIPVS() bool {
 	f, unfit := s.store.InForce()
@@ -15,6 +18,9 @@ func (s *Standings) NeedsIPVS() bool {
 
 // hasModule reports whether the kernel is known to have IPVS, or the module of a scheduler.
 func (s *Standings) hasModule(module string) bool {
+	if module == filterModule {
+		return s.controller.EnforcesLists()
+	}
 	if scheduler, ok := strings.CutPrefix(module, ipvs.Module+"_"); ok {
 		return s.controller.UsesScheduler(scheduler)
 	}
@@ -39,14 +45,19 @@ func (s *Standings) missingModules() map[string][]string {
 			}
 		}
 	}
-	schedulers := s.controller.MissingSchedulers()
-	if len(schedulers) == 0 {
+	schedulers, unenforced := s.controller.MissingSchedulers(), s.controller.UnenforcedLists()
+	if len(schedulers)+len(unenforced) == 0 {
 		return out
 	}
 	groups := groupsOfVIPs(&f.Spec, s.roles.leading())
 	for i := range f.Spec.Services {
-		if svc := &f.Spec.Services[i]; schedulers[svc.Key] != "" && groups[svc.VIP()] != "" {
-			add(groups[svc.VIP()], ipvs.Module+"_"+schedulers[svc.Key])
+		svc := &f.Spec.Services[i]
+		group := groups[svc.VIP()]
+		if group != "" && schedulers[svc.Key] != "" {
+			add(group, ipvs.Module+"_"+schedulers[svc.Key])
+		}
+		if _, closed := slices.BinarySearchFunc(unenforced, svc.Key, ipvs.Key.Compare); group != "" && closed {
+			add(group, filterModule)
 		}
 	}
 	return out

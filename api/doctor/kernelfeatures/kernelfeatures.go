@@ -124,9 +124,15 @@ func (k Kernel) Director(f *spec.File) (out []Gap) {
 		out = k.filter(effect, tcfilter.Trial(asm.FnKtimeGetBootNs))
 	}
 	if len(f.Spec.Sources) > 0 {
-		out = append(out, k.filter("the director's own ports stay open at the VIPs of sources", tcfilter.Mark(nil))...)
+		out = append(out, k.filter("the director's own ports stay open at the VIPs of sources", tcfilter.Mark(nil, 0))...)
+	}
+	if slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return v.Closed }) {
+		out = append(out, k.filter("the director's own ports stay open at VIPs with other_ports: closed", tcfilter.Trial())...)
 	}
 	services := f.Spec.Services
+	if slices.ContainsFunc(services, func(s spec.Service) bool { return s.Clients.Restricts() }) {
+		out = append(out, k.filter("services with a list of clients are not served", tcfilter.Trial())...)
+	}
 	if len(services) == 0 {
 		return out
 	}
@@ -149,7 +155,7 @@ func (k Kernel) Director(f *spec.File) (out []Gap) {
 		out = append(out, Gap{Cause: err.Error(), Effect: "the director does not notice failed handshakes of clients"})
 	}
 	if ports {
-		out = append(out, k.filter("services with several ports get no packets", tcfilter.Mark(nil))...)
+		out = append(out, k.filter("services with several ports get no packets", tcfilter.Mark(nil, 0))...)
 	}
 	if checks {
 		const effect = "checks of VIPs pass through IPVS, and fail behind a firewall that drops INVALID packets"

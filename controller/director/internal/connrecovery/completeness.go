@@ -60,6 +60,12 @@ func (t *tableCopy) load() *completeness { return new(t.update(func(*completenes
 // Lacks reports whether connections may still be missing in the table, of a standby or after a takeover.
 func (r *Recall) Lacks() bool { return r.o.Sync && (r.Recovering() || !r.copy.load().lost.IsZero()) }
 
+// MissesConnections implements [controller.Witnesses].
+func (r *Recall) MissesConnections() bool {
+	c := r.copy.load()
+	return !r.o.Founding() && (!r.o.Sync || !c.lost.IsZero() || len(c.silent) > 0)
+}
+
 // Report returns the state of a table for the other directors; nil without synchronisation.
 func (r *Recall) Report(t Table) *gossip.TableReport {
 	if !r.o.Sync {
