@@ -65,7 +65,7 @@ func (t Table) WithDocument(info Info) Table {
 		slices.Sort(out.Operations)
 		return out, nil
 	}
-	all := Viewers.With(access.Deployer, access.Previewer, access.SourceWriter)
+	all := Viewers.With(access.Deployer, access.Previewer, access.SourceWriter, access.Banner)
 	t = slices.Concat(t, Table{{
 		Roles: all, Handler: WithoutBody(api.GetDaemon, describe),
 		Doc: "Get the kind of this daemon, and its operations",

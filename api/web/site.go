@@ -45,6 +45,8 @@ type Options struct {
 	// Change makes a change, or returns its effect if the request is a dry run. It is nil if changes are not supported. If the error has a
 	// method HTTPStatus, the response has that status. An [admin.Error] also passes on its outcome.
 	Change func(ctx context.Context, who string, request json.RawMessage) (any, error)
+	// Clients returns the clients of the daemon, or the one at an address, for a user who may change things or not; nil for none.
+	Clients func(ctx context.Context, operator bool, address string) (any, error)
 	// ReadOnly is the text that tells users where to make changes if Change is nil.
 	ReadOnly string
 	// API handles the requests below /v1/ at addresses with TLS, after their user has been authenticated. It must check the user's role.
@@ -131,6 +133,9 @@ func (s *Site) handler(o *httpconf.Options, keys *keys) http.Handler {
 	})
 	if s.trends != nil {
 		mux.HandleFunc("GET /charts", s.charts)
+	}
+	if s.Clients != nil {
+		mux.HandleFunc("GET /clients", s.clients)
 	}
 	mux.HandleFunc("POST /change", s.change)
 	if keys == nil && s.Change != nil {

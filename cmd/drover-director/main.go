@@ -62,7 +62,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 	if c.Bool(leftover.RemoveFiltersFlag) {
 		return leftover.RemoveFilters(c, c.String("state-dir"), "director",
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports,
-			tcfilter.ShortcutIngress, tcfilter.ShortcutEgress, tcfilter.OwnSources)
+			tcfilter.ShortcutIngress, tcfilter.ShortcutEgress, tcfilter.OwnSources, tcfilter.Clients, tcfilter.ClosedPorts, tcfilter.Flood)
 	}
 	return server.Run(ctx, server.Options{Process: p, StateDir: c.String("state-dir"), DataDir: c.String("data-dir")})
 }

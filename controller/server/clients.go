@@ -18,6 +18,8 @@ func (d *wiring) newClientMonitor() *clientwatch.Monitor {
 		Table:       d.kernel.Services,
 		Connections: d.director.Controller.EachConnection,
 		Settings:    func() *spec.Options { return &d.director.Specification.Own().Director },
+		Refuses:     d.filters.clients.Refuses,
+		Replied:     d.served.Add,
 		Clustered:   !d.director.Settings.Standalone,
 		Log:         d.Log.With("component", "clients"),
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/admission"
 	"github.com/drover-lb/drover/controller/antispoof"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/fence"
@@ -27,13 +28,15 @@ type filters struct {
 	fence   *fence.Fence // nil for none
 	fencing string       // describes how leases are enforced
 	ports   *portmark.Marker
+	clients *admission.Enforcer
 	sources *antispoof.Guard
 	nat     atomic.Pointer[dnat.NAT] // nil before the first check of a VIP
 }
 
 // openFilters returns the filters for a file. It only opens the fence, which a standalone director does not need.
-func openFilters(file *spec.File, log *slog.Logger) *filters {
-	f := &filters{ports: portmark.New(), sources: antispoof.New(), fencing: "none: a standalone director needs no lease"}
+func openFilters(file *spec.File, bans admission.BanList, log *slog.Logger) *filters {
+	f := &filters{ports: portmark.New(), clients: admission.New(bans, log), sources: antispoof.New(),
+		fencing: "none: a standalone director needs no lease"}
 	if file.Cluster != nil {
 		f.fence, f.fencing = openFence(file, log)
 	}
@@ -59,7 +62,7 @@ func (f *filters) closeFence() {
 }
 
 // keepRunning keeps the filters before the programs of other applications, until ctx ends. The controller reports the errors of the fence
-// and of port lists; this reports the others.
+// and of the lists of ports and clients; this reports the others.
 func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog.Logger) {
 	tick := wakeup.NewTicker(filterInterval)
 	defer tick.Stop()
@@ -81,6 +84,20 @@ func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog
 		}
 		f.ports.Repair()
 		add(problem.SourceFilter, "accepts outside packets with its own addresses as their source", f.sources.Err())
+		state := f.clients.State()
+		for _, x := range []struct {
+			subject, effect string
+			err             error
+		}{
+			{"bans", "serves banned clients", state.Bans},
+			{"ports", "may answer at the other ports of closed VIPs", state.Ports},
+			{"flood", "cannot limit new flows", state.Flows},
+		} {
+			if x.err != nil {
+				problems = append(problems, problem.ClientFilter.New(problem.Details{Subject: x.subject, Text: node.Name() + " " + x.effect,
+					Cause: x.err.Error(), Fix: "run drover doctor there, which checks the kernel's support for BPF filters"}))
+			}
+		}
 		if nat := f.nat.Load(); nat != nil {
 			add(problem.CheckFilter, "may miss the replies to its health checks", nat.Repair())
 		}

@@ -12,9 +12,12 @@ import (
 	"github.com/drover-lb/drover/api/sysctls"
 	"github.com/drover-lb/drover/api/web"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/admission/flood"
+	"github.com/drover-lb/drover/controller/bans"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/nexthop"
+	"github.com/drover-lb/drover/controller/observe/clienttable"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/incident"
@@ -46,6 +49,7 @@ type wiring struct {
 	registry  *prometheus.Registry
 	events    *events.Log
 	announcer *announcer
+	banStore  *bans.Store
 	filters   *filters
 	prober    *prober
 
@@ -53,6 +57,11 @@ type wiring struct {
 	planned  *siteview.PlannedWork
 	health   *health.Engine
 	director *director.Director
+
+	bans      *bans.Service
+	connected *clienttable.Finder
+	served    *flood.Served
+	flood     *flood.Guard
 
 	clients       *clientwatch.Monitor
 	notifications *events.Notifications
@@ -76,6 +85,7 @@ func (d *wiring) build(ctx context.Context) error {
 	if err := d.buildDirector(); err != nil {
 		return err
 	}
+	d.buildClients()
 	if err := d.buildPager(ctx); err != nil {
 		return err
 	}
@@ -103,7 +113,9 @@ func (d *wiring) buildHost() (err error) {
 			d.Log.Warn("failed to raise the priority of this process: on a busy CPU it may lose its lease", "error", err)
 		}
 	}
-	d.filters = openFilters(d.file, d.Log)
+	d.banStore = d.openBans()
+	d.filters = openFilters(d.file, d.banStore, d.Log)
+	d.registry.MustRegister(d.filters.clients.Collector())
 	d.prober = newProber(d.file.Director.CheckMark, &d.filters.nat, d.Log)
 	return nil
 }
@@ -145,6 +157,7 @@ func (d *wiring) controllerOptions() (controller.Options, error) {
 		Heartbeat: d.Notifier.Heartbeat(),
 		Summary:   d.Notifier.Status,
 		Marker:    d.filters.ports,
+		Admission: d.filters.clients,
 		NextHop:   nexthop.Set,
 		Drained:   d.events.Drained,
 	}
@@ -183,7 +196,7 @@ func (d *wiring) buildAPI() {
 		Event: func(level slog.Level, text string) { d.events.Add(level, "spec", "%s", text) }})
 	d.api = apiserver.New(apiserver.PartsOf(dir), d.events, apiserver.Options{Config: d.Config, Apply: d.kernel.Apply, View: d.view,
 		Files: files, Tickets: keys, Timeouts: timeouts.New(d.kernel, dir.Specification, dir.Node, d.events, d.Log), Rollout: changes,
-		Health: d.health, Notifications: d.notifications, Clients: d.clients})
+		Health: d.health, Notifications: d.notifications, Clients: d.clients, Bans: d.bans, Connected: d.connected})
 	monitoring := d.api.Monitoring(d.registry)
 	d.page = page.New(d.api, monitoring, d.Log)
 	d.socket = &socket{path: d.file.Director.Socket, handler: d.api.Handler(monitoring, d.page.LoginLink), log: d.Log}

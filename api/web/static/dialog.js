@@ -1,5 +1,6 @@
 // The dialog that previews a change, and makes it after the user's confirmation.
 
+import { readClients } from "./clients.js";
 import { call, connect, messageOf } from "./connection.js";
 import { h } from "./elements.js";
 import { data } from "./model.js";
@@ -52,6 +53,7 @@ export async function confirm(what) {
 	go.addEventListener("click", async () => {
 		fill("In progress", h("p", { role: "status" }, plan.do), null);
 		const done = await request({ ...what, if_version: plan.version });
+		if (what.op?.endsWith("ban")) readClients();
 		if (!done.error) fill("Done", effects(done));
 		else fill(done.outcome === "unknown" ? "The outcome is unknown: see the events" : "The change failed", h("p", null, done.error));
 	});

@@ -23,7 +23,7 @@ export const canDrain = () => canChange() && (data.cluster?.spec?.source === "re
 
 // changeButton opens the preview of a change.
 export const changeButton = (text, what) => h("button", { type: "button", "data-change": JSON.stringify(what), "aria-label":
-	[text, what.server ?? what.node ?? what.undo ?? what.version, what.service && "of " + what.service].filter(Boolean).join(" "),
+	[text, what.server ?? what.node ?? what.undo ?? what.version ?? what.list ?? what.prefix, what.service && "of " + what.service].filter(Boolean).join(" "),
 }, text, "…");
 
 // heading is the heading of a column. With a key, a click sorts all lists by this column; "" is the order by problems.

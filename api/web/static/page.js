@@ -1,6 +1,7 @@
 // The web page of a director or a distributor. The daemon sends its state, such as the response to GET /v1/services, as server-sent
 // events. The page changes only those parts of the document that differ, so that the focus, the selection and expanded parts stay.
 
+import { readClients } from "./clients.js";
 import { connect, logIn, logOut, parse } from "./connection.js";
 import { confirm, fill } from "./dialog.js";
 import { director, measure } from "./director.js";
@@ -49,6 +50,7 @@ document.addEventListener("click", (e) => {
 	if (b?.dataset.change) confirm(JSON.parse(b.dataset.change));
 	if (b?.dataset.jump) document.getElementById(b.dataset.jump)?.scrollIntoView();
 	if (b?.dataset.range) view.range = b.dataset.range;
+	else if (b?.dataset.clients !== undefined) readClients(b.dataset.clients);
 	else if (b?.dataset.sort !== undefined) {
 		view.sorting = view.sorting === b.dataset.sort ? "" : b.dataset.sort;
 		const select = document.getElementById("sort");

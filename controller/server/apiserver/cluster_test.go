@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/api/spec/speckeys"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -21,9 +22,11 @@ import (
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/bans"
 	"github.com/drover-lb/drover/controller/director"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/controller/observe/clienttable"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/pager/rolehook"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
@@ -113,8 +116,19 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	view := siteview.New(siteview.Options{Director: siteview.PartsOf(d), Planned: planned, Hooks: hooks,
 		Health: checks, Notifications: notifications, Files: files,
 		Tickets: keys, Unfenced: file.Cluster != nil})
+	banStore, err := bans.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := func() *spec.Spec { return d.Served.Load().Spec }
+	banned := bans.New(bans.Options{Store: banStore, Node: d.Node, Directors: d.Membership.Directors, Peers: d.Membership.Peers,
+		Supported: func(force bool) error { return d.Supports(speckeys.Bans, force) }, Specification: served, Log: log,
+		Event: func(text string) { eventLog.Add(slog.LevelInfo, notifyconf.Ban, "%s", text) }})
+	connected := clienttable.New(clienttable.Options{Table: clienttable.NewTable(), Services: table.Services, Node: d.Node,
+		Specification: served, Receives: d.Controller.Receives, Directors: d.Membership.Directors, Peers: d.Membership.Peers})
 	s := New(PartsOf(d), eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
+		Bans: banned, Connected: connected,
 		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
 			Expand: d.Members.With, Absent: d.AbsentServers,
 			Event: func(level slog.Level, text string) { eventLog.Add(level, "spec", "%s", text) }})})

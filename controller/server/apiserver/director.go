@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/api/spec/edit"
+	"github.com/drover-lb/drover/api/spec/speckeys"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
@@ -18,6 +19,7 @@ type Operator interface {
 	AwaitSpeakerRestart(context.Context) (gossip.RestartTurn, error)
 	ReleaseForRestart(context.Context) error
 	PromoteAlone(ctx context.Context, group string, duration time.Duration, by string) (skipped []string, err error)
+	Supports(feature speckeys.Key, force bool) error
 }
 
 // reaper forgets members of pools.

@@ -49,7 +49,7 @@ func (s *Server) table(loginLink func(who string) (string, error)) routes.Table 
 		routes.PageLink(loginLink),
 		s.restartRoute(), s.speakerRestartRoute(), s.releaseRoute(),
 	}
-	own := slices.Concat(s.stateRoutes(), s.specificationRoutes(), s.rolloutRoutes(), s.sourceRoutes(), s.clusterRoutes())
+	own := slices.Concat(s.stateRoutes(), s.specificationRoutes(), s.rolloutRoutes(), s.sourceRoutes(), s.clusterRoutes(), s.clientRoutes())
 	return slices.Concat(shared, routes.OfBalancer(s.Balancer()), own).WithDocument(apiInfo)
 }
 

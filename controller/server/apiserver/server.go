@@ -14,7 +14,9 @@ import (
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/cluster/gossip/keyshare"
+	"github.com/drover-lb/drover/controller/bans"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/observe/clienttable"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
 	"github.com/drover-lb/drover/controller/pager/events"
 	"github.com/drover-lb/drover/controller/server/hostfiles"
@@ -37,6 +39,8 @@ type Options struct {
 	Health        *health.Engine
 	Notifications *events.Notifications
 	Clients       *clientwatch.Monitor // nil for none
+	Bans          *bans.Service
+	Connected     *clienttable.Finder
 }
 
 // Server implements the API of a director. The web page calls its exported methods directly.

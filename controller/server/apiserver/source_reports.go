@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/api/spec/speckeys"
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/server/configcheck"
@@ -38,7 +39,7 @@ func (s *Server) serveSourceReport(ctx context.Context, r *http.Request) (*admin
 	}
 	s.Files.Sources.Record(name, &report, time.Now())
 	out := &admin.SourceFeedback{Agreed: s.Files.Sources.Agreed(name, report.Settings, s.Files.SourceSummaries()),
-		Outages: make(map[string]admin.SourceOutage)}
+		Outages: make(map[string]admin.SourceOutage), ClientLists: s.director.Supports(speckeys.Clients, false) == nil}
 	for _, c := range configcheck.Answered(ctx, claims) {
 		out.InUse = append(out.InUse, c.Addr)
 	}

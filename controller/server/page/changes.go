@@ -17,13 +17,15 @@ import (
 
 // changeRequest is a change requested on the page.
 type changeRequest struct {
-	Op      string `json:"op"`      // drain, undrain, promote or rollback
+	Op      string `json:"op"`      // drain, undrain, promote, rollback, ban or unban
 	Do      string `json:"do"`      // the name of Op on a distributor's page
 	Service string `json:"service"` // of a drain; "" for all services with the server
 	Server  string `json:"server"`
 	Node    string `json:"node"`    // to promote
 	Version string `json:"version"` // to restore
 	Undo    string `json:"undo"`    // the latest change other than a drain, to undo it instead
+	Prefix  string `json:"prefix"`  // to ban or unban
+	List    string `json:"list"`    // to unban instead
 	// DryRun returns the effects of the change without making it.
 	DryRun    bool   `json:"try"`
 	IfVersion string `json:"if_version"` // version of the specification for which the effects were returned
@@ -32,6 +34,7 @@ type changeRequest struct {
 // changer makes the changes that users request on the page.
 type changer struct {
 	director pageDirector
+	bans     banner
 	log      *slog.Logger
 }
 
@@ -63,8 +66,12 @@ func (p *changer) change(ctx context.Context, who string, request json.RawMessag
 		out, err = p.promote(ctx, who, &w)
 	case "rollback":
 		out, err = p.rollback(ctx, who, &w)
+	case "ban":
+		out, err = p.ban(ctx, who, &w)
+	case "unban":
+		out, err = p.unban(ctx, who, &w)
 	default:
-		err = admin.Refuse(http.StatusBadRequest, "%q is not one of: drain, undrain, promote, rollback", w.Op)
+		err = admin.Refuse(http.StatusBadRequest, "%q is not one of: drain, undrain, promote, rollback, ban, unban", w.Op)
 	}
 	if known, ok := errors.AsType[*admin.Error](err); ok && known.Outcome != admin.Unknown && known.Conflict() {
 		return nil, admin.Refuse(known.Status, "The specification has been changed meanwhile, so nothing was done: %s", known.Text)

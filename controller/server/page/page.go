@@ -21,10 +21,13 @@ import (
 
 // New returns the web page of a director. metrics is from [apiserver.Server.Monitoring].
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
-	changes := changer{director: d.Balancer(), log: log}
+	changes := changer{director: d.Balancer(), bans: d.Bans, log: log}
 	poller := siteview.NewPoller(d.View)
 	return web.New(web.Options{
 		Change: changes.change, API: d.UserHandler(), Monitor: d.Files.Monitor,
+		Clients: func(ctx context.Context, operator bool, address string) (any, error) {
+			return readClients(ctx, d, operator, address)
+		},
 		Kind: "director", Version: process.Version(), Default: httpconf.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
 			part("status", func(ctx context.Context) (*controller.Status, error) { return shownStatus(ctx, d.View) }),
