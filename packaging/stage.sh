@@ -48,6 +48,7 @@ install -D -m 644 cli/completion/scripts/drover.fish "$to/share/fish/vendor_comp
 install -D -m 644 LICENSE "$doc/copyright"
 install -m 644 "$man/THIRD-PARTY-LICENSES" "$doc/"
 for f in README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs/*.md docs/reference/*.md docs/openapi/*.json docs/*.png packaging/*.yaml packaging/prometheus/* \
+  packaging/fail2ban/* \
   client/example_test.go ipvs/example_test.go $(find examples -name testdata -prune -o -type f ! -name '*.go' -print); do
   install -D -m 644 "$f" "$doc/$f"
 done

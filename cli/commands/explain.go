@@ -2,6 +2,8 @@ package commands
 
 import (
 	"context"
+	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -17,11 +19,18 @@ import (
 func explainCommand() *cli.Command {
 	return &cli.Command{
 		Name: "explain", Usage: "explain why a service or real server is in or out, and what to do",
-		UsageText: "drover explain [-o FORMAT] [--director ADDRESS] SERVICE|VIP|POOL|[SERVICE] SERVER",
+		UsageText: "drover explain [-o FORMAT] [--director ADDRESS] SERVICE|VIP|POOL|[SERVICE] SERVER\n" +
+			"drover explain [-o FORMAT] [--director ADDRESS] --client ADDRESS",
 		Description: "SERVICE is a name, or an address with a port. A VIP selects all services at that address, and POOL a pool of the distributors. SERVER is a " +
 			"name or an address; SERVICE/SERVER works, too.",
-		Flags:  []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-		Action: connect.BalancerAction(1, 2, explainAction),
+		Flags: []cli.Flag{cmdline.DirectorFlag, output.OutputFlag,
+			&cli.StringFlag{Name: "client", Usage: "show the real servers of the client at `ADDRESS`, and any list or ban that refuses it"}},
+		Action: func(c *cli.Context) error {
+			if c.IsSet("client") {
+				return explainClientAction(c)
+			}
+			return connect.BalancerAction(1, 2, explainAction)(c)
+		},
 	}
 }
 
@@ -37,6 +46,9 @@ func explainAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	found, err := services.Find(list, text)
 	pools := services.FindPools(list.Pools, text)
 	if err != nil && len(pools) == 0 {
+		if _, invalid := netip.ParseAddr(text); invalid == nil {
+			err = fmt.Errorf("%w; for a client, use drover explain --client %s", err, text)
+		}
 		return explainVIP(ctx, c, d, list, text, err)
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), append(found, pools...)); done {

@@ -34,6 +34,7 @@ func commands() []*cli.Command {
 		under("State", statusCommand(), explainCommand(), eventsCommand(), checksCommand(), topCommand(), membersCommand(), doctorCommand(), pageCommand()),
 		under("Services and real servers", serviceCommand(), serverCommand(), applyCommand(), diffCommand(), historyCommand(), rollbackCommand(), saveCommand(), restoreCommand(),
 			endsOnSignal(validateCommand()), schemaCommand(), timeoutsCommand(), zeroCommand()),
+		under("Clients", banCommand(), unbanCommand(), bansCommand()),
 		under("Cluster", promoteCommand(), stepdownCommand(), maintenanceCommand(), restartCommand(), notifyCommand(), ticketsCommand(),
 			keysCommand(), tokenCommand(), votersCommand()),
 		under("Kernel and network of this host", listCommand(), planCommand(), ipvsadmCommand(), arpCommand()),

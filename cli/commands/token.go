@@ -30,6 +30,7 @@ func tokenCommand() *cli.Command {
 			"every director. It has only a hash of the token. A user can have several tokens.\n\n" +
 			"ROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
 			"back), admin (also reads and changes the specification), previewer (only previews changes, without secrets), " +
+			"banner (only bans clients, and lifts its own bans), " +
 			"source:NAME (only writes that source), or deployer:LIST (only drains and undrains). LIST has names of services " +
 			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",
 		Flags: []cli.Flag{resultFlag,

@@ -19,7 +19,8 @@ const minInterval, maxInterval = 100 * time.Millisecond, time.Hour
 func topCommand() *cli.Command {
 	return &cli.Command{
 		Name: "top", Usage: "show live traffic: connections, packets, bytes and requests per second",
-		UsageText: "drover top [--interval TIME] [-n COUNT] [--sort COLUMN] [--director ADDRESS] [NAME...]",
+		UsageText: "drover top [--interval TIME] [-n COUNT] [--sort COLUMN] [--director ADDRESS] [NAME...]\n" +
+			"drover top --clients [-o FORMAT] [--director ADDRESS] [NAME...]",
 		Description: "NAME selects services and real servers whose name or address contains it. Keys: q quits; n, c, p, b, r and a sort by name, connections, packets, " +
 			"bytes, requests and active connections; s hides the real servers; arrows, PgUp and PgDn scroll.\n\n" +
 			"Rates are totals of all directors, averaged over about 4 seconds. The pools of the distributors follow the services. With --director " +
@@ -28,6 +29,8 @@ func topCommand() *cli.Command {
 			&cli.DurationFlag{Name: "interval", Aliases: []string{"i"}, Value: time.Second, Usage: "take a sample every `TIME`, 100ms to 1h"},
 			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "print `COUNT` samples and exit; works without a terminal"},
 			&cli.StringFlag{Name: "sort", Value: "name", Usage: "sort by `COLUMN`: name, connections, packets, bytes, requests, active"},
+			&cli.BoolFlag{Name: "clients", Usage: "print the busiest addresses and networks of each service once, with their half-open share"},
+			output.OutputFlag,
 		},
 		Action: topAction,
 	}
@@ -47,6 +50,12 @@ func topAddress(address string, chosen bool) string {
 }
 
 func topAction(c *cli.Context) error {
+	if c.Bool("clients") {
+		return connect.WithDirector(c, topClientsAction)
+	}
+	if c.IsSet("output") {
+		return cmdline.UsageErrorf(c, "--output needs --clients; drover service list -o json has the rates")
+	}
 	interval, count := c.Duration("interval"), c.Int("count")
 	if interval < minInterval || interval > maxInterval {
 		return cmdline.UsageErrorf(c, "--interval (%s) must be between %s and %s", interval, minInterval, maxInterval)

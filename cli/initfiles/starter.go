@@ -376,8 +376,15 @@ func (c *Cluster) site() string {
 			text = netip.PrefixFrom(v, bits).String()
 		}
 		text = quoting.YAML(text)
+		more := ""
 		if link := c.VIPInterfaces[v]; link != "" {
-			text = fmt.Sprintf("{address: %s, interface: %s}", text, quoting.YAML(link))
+			more = ", interface: " + quoting.YAML(link)
+		}
+		if !c.Floating { // the SSH of a director must not answer at a public address
+			more += ", other_ports: closed"
+		}
+		if more != "" {
+			text = "{address: " + text + more + "}"
 		}
 		b.WriteString(text)
 	}

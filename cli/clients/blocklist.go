@@ -1,0 +1,120 @@
+// Package clients reads block lists, and prints tables of bans and of the busiest clients.
+package clients
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/conf/iprange"
+	"github.com/drover-lb/drover/internal/textfile"
+)
+
+// MaxListSize limits the file of a block list, in bytes.
+const MaxListSize = 64 << 20
+
+var (
+	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+	comment  = regexp.MustCompile(`[#;].*|(^|\s)//.*`)
+	// padded matches an IPv4 address. Some lists fill each part to three digits, which are decimal.
+	padded = regexp.MustCompile(`^0*(\d+)\.0*(\d+)\.0*(\d+)\.0*(\d+)`)
+)
+
+// ParseList returns the prefixes of a block list. A line has an address, a prefix, a range FIRST-LAST, or the columns FIRST, LAST and the
+// length of their network; or it is a JSON object with the field cidr. Further columns, comments and a heading are ignored.
+func ParseList(name string, content []byte) (prefixes []string, err error) {
+	content, err = textfile.DecodeLenient(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	number, first := 0, true
+	for line := range strings.Lines(lineEnds.Replace(string(content))) {
+		number++
+		entries, err := entriesOf(strings.TrimSpace(line))
+		if err == nil && len(entries) == 0 {
+			continue
+		}
+		heading := first && !strings.ContainsFunc(line, unicode.IsDigit)
+		first = false
+		for _, entry := range entries {
+			var parsed []netip.Prefix
+			parsed, err = parseEntry(entry)
+			for _, p := range parsed {
+				prefixes = append(prefixes, iprange.Text(p))
+			}
+			if err != nil {
+				break
+			}
+		}
+		if err != nil && !heading {
+			return nil, fmt.Errorf("%s:%d: %w", name, number, err)
+		}
+		if len(prefixes) > api.MaxBannedPrefixes {
+			return nil, fmt.Errorf("%s:%d: the list exceeds the limit of %d prefixes: use a shorter one", name, number, api.MaxBannedPrefixes)
+		}
+	}
+	if len(prefixes) == 0 {
+		return nil, fmt.Errorf("%s has no prefixes, as after a failed download; to remove a list, use drover unban --list NAME", name)
+	}
+	return prefixes, nil
+}
+
+// entriesOf returns the columns of a line that name clients.
+func entriesOf(line string) ([]string, error) {
+	if strings.HasPrefix(line, "{") {
+		var object struct{ CIDR, Type string }
+		if err := json.Unmarshal([]byte(line), &object); err != nil {
+			return nil, fmt.Errorf("expected one JSON object on each line: %w", err)
+		}
+		if object.Type == "metadata" {
+			return nil, nil
+		}
+		return []string{object.CIDR}, nil
+	}
+	if strings.ContainsAny(line, "#;") || strings.Contains(line, "//") {
+		line = comment.ReplaceAllString(line, "")
+	}
+	columns := strings.FieldsFunc(line, func(c rune) bool { return unicode.IsSpace(c) || c == ',' || c == '"' })
+	switch {
+	case len(columns) < 2:
+		return columns, nil
+	case len(columns) >= 3 && columns[1] == "-":
+		return []string{columns[0] + "-" + columns[2]}, nil
+	case len(columns) >= 3 && isNetwork(columns[0], columns[1], columns[2]):
+		return []string{columns[0] + "/" + columns[2]}, nil
+	case !slices.ContainsFunc(columns, func(c string) bool { _, err := parseEntry(c); return err != nil }):
+		return columns, nil // several clients on one line
+	}
+	return columns[:1], nil
+}
+
+// isNetwork reports whether three columns are the first address of a network, its last, and its length.
+func isNetwork(first, last, length string) bool {
+	p, err := netip.ParsePrefix(unpadded(first) + "/" + length)
+	return err == nil && iprange.Last(p).String() == unpadded(last)
+}
+
+func unpadded(text string) string {
+	if !strings.HasPrefix(text, "0") && !strings.Contains(text, ".0") {
+		return text
+	}
+	return padded.ReplaceAllString(text, "$1.$2.$3.$4")
+}
+
+// parseEntry is like [iprange.Parse], but accepts what firewalls do: host bits in a prefix.
+func parseEntry(text string) ([]netip.Prefix, error) {
+	from, to, isRange := strings.Cut(text, "-")
+	text = unpadded(from)
+	if isRange {
+		text += "-" + unpadded(to)
+	}
+	if p, err := netip.ParsePrefix(text); err == nil {
+		text = p.Masked().String()
+	}
+	return iprange.Parse(text)
+}
