@@ -13,6 +13,7 @@ type SourceReport struct {
 // SourceFeedback is what a director has observed about a source.
 type SourceFeedback struct {
 	Agreed        bool                    `json:"agreed" doc:"Whether every director receives reports with only these settings."`
+	ClientLists   bool                    `json:"client_lists,omitempty" doc:"Whether all directors support the key clients of a service."`
 	InUse         []netip.Addr            `json:"in_use,omitempty" doc:"The addresses of probe that other hosts answer for."`
 	OtherServices []string                `json:"other_services,omitempty" doc:"The names that the specification and other sources use."`
 	Outages       map[string]SourceOutage `json:"outages,omitempty" doc:"By name, the services that no real server is known to serve."`

@@ -31,7 +31,7 @@ func allocate(in *Input, claims []*claim) {
 			a.keep(c, address)
 		}
 		c.recorded = maps.Clone(c.assigned)
-		c.checkRestrictions()
+		c.checkRestrictions(in.ClientLists)
 		c.adoptForeignRequest()
 		c.selectRanges(named)
 		for _, address := range slices.Concat(slices.Collect(maps.Values(c.requested)), c.ExternalIPs) {

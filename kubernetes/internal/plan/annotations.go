@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -106,26 +107,55 @@ func parseAddresses(s *Service, fields ...[2]string) (map[Family]netip.Addr, err
 	return out, nil
 }
 
-// unenforced returns why clients of a family would be served although the Service excludes them; "" if they would not. kube-proxy only
-// reads the field, and applies no restriction to a family without ranges.
-func (s *Service) unenforced(f Family) string {
-	if len(s.SourceRanges) > 0 {
-		if slices.ContainsFunc(parsePrefixes(s.SourceRanges), func(p netip.Prefix) bool { return familyOf(p.Addr()) == f || p.Bits() == 0 }) {
-			return ""
-		}
-		return fmt.Sprintf("loadBalancerSourceRanges has no %s range, so kube-proxy would admit all %[1]s clients: add one", f)
+// restriction returns the clients of a family that the directors must admit alone, because kube-proxy would admit more than the Service
+// does; "" if it would not. kube-proxy only reads the field, and applies no restriction to a family without ranges. If no client may
+// connect, or the directors have no lists, it returns why the family cannot be served instead.
+func (s *Service) restriction(f Family, lists bool) (allow clientList, unserved string) {
+	ranges := s.SourceRanges
+	if len(ranges) == 0 {
+		ranges = splitList(s.Annotations[sourceRangesAnnotation])
 	}
-	list := splitList(s.Annotations[sourceRangesAnnotation])
-	if len(list) == 0 || slices.ContainsFunc(parsePrefixes(list), func(p netip.Prefix) bool { return p.Bits() == 0 }) {
-		return ""
+	prefixes := parsePrefixes(ranges)
+	if len(ranges) == 0 || slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
+		return "", ""
 	}
-	return "nothing enforces the annotation " + sourceRangesAnnotation + ": write the ranges in spec.loadBalancerSourceRanges"
+	prefixes = slices.DeleteFunc(prefixes, func(p netip.Prefix) bool { return familyOf(p.Addr()) != f })
+	switch {
+	case len(prefixes) == 0:
+		return "", fmt.Sprintf("the source ranges have no %s range, so they admit no %[1]s client: add one", f)
+	case len(s.SourceRanges) > 0:
+		return "", ""
+	case !lists:
+		return "", "nothing enforces the annotation " + sourceRangesAnnotation + " until all directors are upgraded: write the ranges in " +
+			"spec.loadBalancerSourceRanges"
+	}
+	return clientList(marshal(prefixes)), ""
+}
+
+// clientList is the key clients of a service, as the JSON of its allowed prefixes. Unlike a slice, it is comparable.
+type clientList string
+
+type clientsKey struct {
+	Allow json.RawMessage `json:"allow"`
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (l clientList) MarshalJSON() ([]byte, error) {
+	return json.Marshal(clientsKey{json.RawMessage(l)})
+}
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (l *clientList) UnmarshalJSON(text []byte) error {
+	var key clientsKey
+	err := json.Unmarshal(text, &key)
+	*l = clientList(key.Allow)
+	return err
 }
 
 func parsePrefixes(texts []string) (out []netip.Prefix) {
 	for _, text := range texts {
 		if p, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil {
-			out = append(out, p)
+			out = append(out, p.Masked())
 		}
 	}
 	return out

@@ -15,6 +15,7 @@ type claim struct {
 	requested map[Family]netip.Addr // nil if the request is invalid
 	withheld  map[Family]bool       // the families that get no first address
 	closed    map[Family]bool       // the families that are not served
+	allowed   map[Family]clientList // for the families whose clients the directors restrict
 	ranges    []netip.Prefix        // for addresses that are not requested
 	rangeName string                // "" unless the Service asks for a named range
 	recorded  map[Family]netip.Addr // the addresses in the status that the Service can keep
@@ -32,7 +33,7 @@ func newClaims(services []Service, running map[string][]service) (out []*claim) 
 			continue
 		}
 		c := &claim{Service: s, running: running[namePrefix(s)], assigned: make(map[Family]netip.Addr), withheld: make(map[Family]bool),
-			closed: make(map[Family]bool)}
+			closed: make(map[Family]bool), allowed: make(map[Family]clientList)}
 		var err error
 		c.requested, err = parseRequest(s)
 		if err != nil {
@@ -91,11 +92,14 @@ func (c *claim) withhold(why string, families ...Family) {
 	}
 }
 
-// checkRestrictions closes the families that would be open to clients that the Service excludes. They get no first address. One that they
-// have stays in the status, so that it returns with the correction, but the directors do not serve it.
-func (c *claim) checkRestrictions() {
+// checkRestrictions restricts or closes the families that would be open to clients that the Service excludes. Closed ones get no first
+// address. One that they have stays in the status, so that it returns with the correction, but the directors do not serve it.
+func (c *claim) checkRestrictions(lists bool) {
+	lists = lists || slices.ContainsFunc(c.running, func(s service) bool { return s.Clients != "" }) // a missing report closes nothing
 	for _, f := range c.Families {
-		if why := c.unenforced(f); why != "" {
+		allow, why := c.restriction(f, lists)
+		c.allowed[f] = allow
+		if why != "" {
 			c.withhold(fmt.Sprintf("%s is not served, because %s", f, why), f)
 			c.closed[f] = true
 		}
@@ -155,6 +159,7 @@ func (c *claim) hold(why string, ranges []netip.Prefix) {
 	c.assigned = c.recorded
 	c.entries = slices.DeleteFunc(slices.Clone(c.running), func(s service) bool {
 		f := familyOf(s.Address)
-		return c.closed[f] || c.recorded[f] != s.Address || !within(ranges, s.Address)
+		tooOpen := c.closed[f] || (c.allowed[f] != "" && c.allowed[f] != s.Clients)
+		return tooOpen || c.recorded[f] != s.Address || !within(ranges, s.Address)
 	})
 }

@@ -519,3 +519,23 @@ func TestCrashesChangeNoAddress(t *testing.T) {
 		t.Errorf("the range is not full: %v", vips)
 	}
 }
+
+func TestDirectorsEnforceTheAnnotationForSourceRanges(t *testing.T) {
+	in := site()
+	in.ClientLists = true
+	in.add("a", "").annotate(sourceRangesAnnotation, "192.0.2.7/24, 2001:db8::/32,198.51.100.1/32")
+	in.add("b", "").SourceRanges = []string{"192.0.2.0/24"}
+	const list = `"clients":{"allow":["192.0.2.0/24","198.51.100.1/32"]}`
+	if p := settle(t, in); strings.Count(p.Content, `"clients"`) != 1 || !strings.Contains(p.Content, list) {
+		t.Fatalf("want only %s in\n%s", list, p.Content)
+	}
+	in.ClientLists = false // as without a response to the last report
+	if p := Make(in); p.Content != in.Content {
+		t.Errorf("the source changes to\n%s", p.Content)
+	}
+	in.Services[0].annotate(sourceRangesAnnotation, "198.51.100.1/32")
+	in.Rejected = map[Object]string{in.Services[0].Object: "too large"}
+	if p := Make(in); strings.Contains(p.Content, "default.a.") {
+		t.Errorf("a Service whose narrower list is rejected keeps the wider one:\n%s", p.Content)
+	}
+}

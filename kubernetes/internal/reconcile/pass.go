@@ -60,6 +60,7 @@ func addFeedback(in *plan.Input, f *client.SourceFeedback) {
 	if f == nil {
 		return
 	}
+	in.ClientLists = f.ClientLists
 	in.Taken, in.Outages = make(map[string]bool), make(map[string]plan.Outage)
 	for _, name := range f.OtherServices {
 		in.Taken[name] = true
