@@ -56,9 +56,9 @@ func Advice(f *Facts) []Finding {
 	case len(f.reported) > 0 && !slices.Contains(f.reported, Director):
 		return nil
 	case len(scriptUsers(f)) > 0: // a finding names the commands
-		return sharedVIPs(f)
+		return append(sharedVIPs(f), openPorts(f)...)
 	}
-	return append(unlistedCommands(f), sharedVIPs(f)...)
+	return slices.Concat(unlistedCommands(f), sharedVIPs(f), openPorts(f))
 }
 
 // unlistedCommands reports a director that permits scripts without a list of commands.

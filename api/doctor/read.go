@@ -63,6 +63,7 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 		reader{"the sorry servers", readSorryServers(f, o.Ask)},
 		reader{"the clock", readClock},
 		reader{"programs", readMissing(f)},
+		reader{"sockets", readSockets(f)},
 		reader{"drover-speaker", readSpeaker(f, o.Ask)},
 		reader{"other BGP speakers", readSpeakers(f)},
 	)
