@@ -40,7 +40,7 @@ type BanRequest struct {
 	List     string   `json:"list,omitempty" doc:"Replace the block list of this name. Private ranges are skipped."`
 	Service  string   `json:"service,omitempty" doc:"Without it, the ban covers every VIP."`
 	Seconds  int64    `json:"seconds,omitempty" doc:"Without it, the ban lasts until it is lifted. An earlier ban is never shortened."`
-	Reason   string   `json:"reason,omitempty"`
+	Reason   string   `json:"reason,omitempty" doc:"At most 200 bytes."`
 	Force    bool     `json:"force,omitempty" doc:"Accept prefixes wider than /8 or IPv6 /16, and absent directors that may be too old."`
 	Who      string   `json:"who,omitempty" doc:"Ignored over HTTPS, where the ban names the authenticated user."`
 }

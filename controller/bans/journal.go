@@ -68,19 +68,10 @@ func (j *journal) write(d *delta, whole func() *delta) error {
 	if rewrite {
 		j.first, j.rest, err = len(line), 0, atomicfile.Replace(j.path, line)
 	} else {
-		j.rest, err = j.rest+len(line), appendTo(j.path, line)
+		j.rest, err = j.rest+len(line), atomicfile.Append(j.path, line)
 	}
 	if err != nil {
 		j.first = 0
 	}
 	return err
-}
-
-func appendTo(path string, line []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(line)
-	return errors.Join(err, f.Sync(), f.Close())
 }

@@ -68,7 +68,7 @@ func (s *site) start(name string) *director {
 			},
 			Supported: func(bool) error { s.mu.Lock(); defer s.mu.Unlock(); return s.old },
 			Event:     func(text string) { s.mu.Lock(); defer s.mu.Unlock(); s.events = append(s.events, text) }})
-	}, gossiptest.First, gossiptest.Second)
+	}, gossiptest.Seeds(5)...)
 	end := runtest.Start(s.t, d.Run)
 	d.stop = func() { end(); leave() }
 	time.Sleep(10 * time.Second)
@@ -207,14 +207,14 @@ func TestRejectedBans(t *testing.T) {
 			{banner, api.BanRequest{Prefixes: one, Force: true}, "may not use --force"},
 			{banner, api.BanRequest{Prefixes: one, List: "drop"}, "may not replace"},
 		} {
-			if _, err := d.Ban(t.Context(), row.by, &row.q); !strings.Contains(fmt.Sprint(err), row.want) {
+			if _, err := d.Ban(s.t.Context(), row.by, &row.q); !strings.Contains(fmt.Sprint(err), row.want) {
 				t.Errorf("got %v, want %s", err, row.want)
 			}
 		}
 		s.mu.Lock()
 		s.old = errors.New("d2 is too old")
 		s.mu.Unlock()
-		if _, err := d.Ban(t.Context(), root, &api.BanRequest{Prefixes: one}); fmt.Sprint(err) != "d2 is too old" {
+		if _, err := d.Ban(s.t.Context(), root, &api.BanRequest{Prefixes: one}); fmt.Sprint(err) != "d2 is too old" {
 			t.Errorf("got %v", err)
 		}
 		s.expect("after rejections", "[192.0.2.0/25 2000::/15]", d)
@@ -234,7 +234,7 @@ func TestWhatRolesSeeAndLift(t *testing.T) {
 			t.Errorf("the banner sees %v", list)
 		}
 		s.unban(d, banner, api.UnbanRequest{}, "0.0.0.0/0")
-		if _, err := d.Unban(t.Context(), banner, &api.UnbanRequest{Prefixes: []string{"203.0.113.77"}}); err == nil {
+		if _, err := d.Unban(s.t.Context(), banner, &api.UnbanRequest{Prefixes: []string{"203.0.113.77"}}); err == nil {
 			t.Error("the banner may lift the ban of another user")
 		}
 		s.expect("after the banner's unban", "[203.0.113.77/32]", d)
@@ -275,7 +275,7 @@ func TestFullDiskStopsNoBan(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		if got := banned(open(t, dir)); got != "[203.0.113.1/32]" || len(gossip.AllProblems(d2.o.Node)) > 0 {
+		if got := banned(open(s.t, dir)); got != "[203.0.113.1/32]" || len(gossip.AllProblems(d2.o.Node)) > 0 {
 			t.Errorf("after the repair, the disk has %s, and the problems are %v", got, gossip.AllProblems(d2.o.Node))
 		}
 	})

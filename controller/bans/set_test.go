@@ -96,6 +96,23 @@ func banned(s *Store) string {
 	return fmt.Sprint(list)
 }
 
+// Later releases must read this file.
+func TestStoredFormat(t *testing.T) {
+	const stored = `{"add":[{"origin":"a","number":1,"prefixes":["203.0.113.0/24","2001:db8::/32"],"list":"drop","by":"root@d1",` +
+		`"since":"2027-01-08T12:00:00Z"},{"origin":"a","number":2,"prefixes":["192.0.2.1/32"],"by":"root@d1",` +
+		`"since":"2027-01-08T12:00:00Z"}],"seen":{"a":2}}
+{"add":[{"origin":"b","number":1,"prefixes":["192.0.2.2/32"],"reason":"r","by":"jail@192.0.2.9","user":"jail",` +
+		`"since":"2027-01-08T12:00:00Z","until":"2999-01-01T00:00:00Z"}],"drop":[{"origin":"a","number":2}],"seen":{"b":1}}
+`
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "bans.jsonl"), []byte(stored), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := banned(open(t, dir)); got != "[192.0.2.2/32 203.0.113.0/24 2001:db8::/32]" {
+		t.Errorf("the bans are %s", got)
+	}
+}
+
 // A process can be killed after any byte.
 func TestJournalOpensAfterAKill(t *testing.T) {
 	dir := t.TempDir()

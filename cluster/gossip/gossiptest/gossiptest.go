@@ -16,11 +16,13 @@ import (
 // Key is the key of the cluster.
 var Key = []byte("0123456789abcdef")
 
-// The addresses of the first two nodes that join a network, as seeds.
-var (
-	First  = fmt.Sprint("10.0.0.1:", clustertest.Port)
-	Second = fmt.Sprint("10.0.0.2:", clustertest.Port)
-)
+// Seeds returns the addresses of the first n nodes that join a network. A restarted node counts again.
+func Seeds(n int) (seeds []string) {
+	for i := range n {
+		seeds = append(seeds, fmt.Sprintf("10.0.0.%d:%d", i+1, clustertest.Port))
+	}
+	return seeds
+}
 
 // Join starts a node that ends with the test, or earlier by stop. The test must run in a bubble of testing/synctest.
 func Join(t *testing.T, net *clustertest.Network, name string, role cluster.Role, seeds ...string) (n *cluster.Node, stop func()) {

@@ -72,7 +72,7 @@ func (h *host) memory() (m memlimit.Host) {
 }
 
 func start(t *testing.T, net *clustertest.Network, name string, h *host) *host {
-	h.node, _ = gossiptest.Join(t, net, name, cluster.Director, gossiptest.First)
+	h.node, _ = gossiptest.Join(t, net, name, cluster.Director, gossiptest.Seeds(1)...)
 	s := &spec.Spec{Services: []spec.Service{{Service: ipvs.Service{Key: ipvs.Key{Protocol: ipvs.UDP}}}}}
 	runtest.Start(t, New(Options{Kernel: h, Filter: h, Served: &h.served, Memory: h.memory, Node: h.node, Log: slog.New(slog.DiscardHandler),
 		Specification: func() *spec.Spec { return s }, Copies: func() []string { return []string{"d1", "d2"} },

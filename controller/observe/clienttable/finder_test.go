@@ -59,7 +59,7 @@ func start(t *testing.T, net *clustertest.Network, name string, table func() io.
 			Services: func(context.Context) ([]ipvs.ServiceEntry, error) {
 				return []ipvs.ServiceEntry{{Destinations: []ipvs.DestinationEntry{{Counts: ipvs.Counts{Inactive: 1_000_000}}}}}, nil
 			}})
-	}, gossiptest.First)
+	}, gossiptest.Seeds(1)...)
 	time.Sleep(3 * time.Second)
 	return f
 }

@@ -55,6 +55,12 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("POST /v1/sources/k8s/report", `{"probe": ["192.0.2.10"]}`, 400)
 	c.Send("PUT /v1/sources/k8s", `{"content": "# drover-report-within: soon\nvips: []\nservices: []"}`, 400)
 	c.Send("PUT /v1/timeouts", `{"tcp": 900}`, 200)
+	c.Send("POST /v1/bans", `{"prefixes": ["203.0.113.0/24"], "seconds": 60}`, 200)
+	c.Send("POST /v1/bans", `{"prefixes": ["0.0.0.0/0"]}`, 400)
+	for _, path := range []string{"bans", "clients", "clients/203.0.113.7"} {
+		c.Send("GET /v1/"+path, "", 200)
+	}
+	c.Send("POST /v1/bans/lift", `{"prefixes": ["203.0.113.7"]}`, 200)
 	c.Send("POST /v1/zero", "{}", 200)
 	c.Send("POST /v1/members/forget", `{"server": "web9"}`, 200)
 	c.Send("POST /v1/members/forget", "{}", 400)

@@ -82,6 +82,9 @@ func TestSecretsOfDirector(t *testing.T) {
 		"drainServer":        {Body: `{"server": "web1", "service": "web"}`},
 		"undrainServer":      {Body: `{"server": "web1", "service": "web"}`},
 		"getDrainProgress":   {Target: "/v1/servers/drain?server=web1&service=web"},
+		"addBans":            {Body: `{"prefixes": ["203.0.113.7"]}`},
+		"liftBans":           {Body: `{"prefixes": ["203.0.113.7"]}`},
+		"getClient":          {Target: "/v1/clients/203.0.113.7"},
 		"handOver":           {Body: `{"to": "d1"}`},
 	}, func(role, route, body string) (int, string) { return s.send(s.url, role, route, body) })
 

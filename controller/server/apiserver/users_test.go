@@ -88,7 +88,7 @@ func serveSite(t *testing.T, dir string, d *apiserver.Server, metrics http.Handl
 	certtest.Write(t, &cert, files.Cert, files.Key)
 	users := "admin admin # a certificate\n"
 	for _, line := range []string{"viewer viewer", "operator operator", "admin admin", "deployer:web deployer",
-		"previewer previewer", "source:consul,name source"} {
+		"previewer previewer", "banner banner", "source:consul,name source"} {
 		users += line + " " + strings.Fields(line)[1] + tokenSuffix + "\n"
 	}
 	filetest.Write(t, files.Users, users)
@@ -155,13 +155,15 @@ func TestRolesOfRoutes(t *testing.T) {
 	deployer := []string{"getDaemon", "getOpenAPI", "getServices", "getDrainProgress", "drainServer", "undrainServer"}
 	viewer := []string{"getDaemon", "getOpenAPI", "getServices", "getDrainProgress", "getVerdict", "getStatus", "getChecks", "getEvents",
 		"getRouting",
-		"getSinks", "getSourceHistory", "getHistory", "getCluster", "getClusterEvents", "getVerifications"}
-	operator := slices.Concat(viewer, []string{"drainServer", "undrainServer", "rollBack", "rollBackChange", "handOver"})
+		"getSinks", "getSourceHistory", "getHistory", "getCluster", "getClusterEvents", "getVerifications", "getBans", "getTopClients"}
+	operator := slices.Concat(viewer, []string{"drainServer", "undrainServer", "rollBack", "rollBackChange", "handOver",
+		"addBans", "liftBans", "getClient"})
 	admin := slices.Concat(operator, []string{"examineHost", "forgetMember", "promoteAlone",
 		"testSinks", "getTimeouts", "setTimeouts", "resetCounters", "getSpecification",
 		"applySpecification", "getDiff", "plan", "getVersion", "setMaintenance", "getSource", "applySource",
 		"getSourceVersion", "rollBackSource", "reportSource"})
 	roles := map[string][]string{"deployer": deployer, "viewer": viewer, "operator": operator, "admin": admin,
+		"banner":    {"getDaemon", "getOpenAPI", "getBans", "addBans", "liftBans"},
 		"previewer": {"getDaemon", "getOpenAPI", "applySpecification"},
 		"source":    {"getDaemon", "getOpenAPI", "getSource", "applySource", "getSourceHistory", "reportSource"}}
 	s := newSite(t)

@@ -19,6 +19,8 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/admission"
+	"github.com/drover-lb/drover/controller/bans"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
@@ -43,7 +45,8 @@ func TestMetricsMatchDocumentation(t *testing.T) {
 	}
 	go c.Run(t.Context())
 	reg.MustRegister(described(directFamilies), routingMetrics{}, leaseMetrics{}, access.NewMonitor("director", slog.New(slog.DiscardHandler)))
-	reg.MustRegister(clientwatch.New(clientwatch.Options{}))
+	noBans, _ := bans.Open("")
+	reg.MustRegister(clientwatch.New(clientwatch.Options{}), admission.New(noBans, nil).Collector())
 	if _, err := notify.New(notify.Options{Registry: reg}); err != nil {
 		t.Fatal(err)
 	}

@@ -58,6 +58,16 @@ func replace(path string, content []byte, prepare func(*os.File) error) error {
 	return SyncDir(filepath.Dir(path))
 }
 
+// Append adds content to an existing file, durably. After a crash, the file can end with a part of it.
+func Append(path string, content []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
 // SyncDir makes the creation, renaming and removal of files in a directory durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
