@@ -2,11 +2,11 @@
 # Guests whose clock counts instructions, for forwarding/run.sh and idle/run.sh. They run Debian's kernel in QEMU, without a network and
 # without KVM, so results do not depend on the load of this host. The functions use the working directory.
 
-# Writes vmlinuz and system.cpio, unless they exist. It needs root.
+# Writes vmlinuz and system.cpio, unless they are newer than this file. It needs root.
 build_system() {
-  [ ! -e system.cpio ] || return 0
+  [ ! system.cpio -nt "${BASH_SOURCE[0]}" ] || return 0
   rm -rf root
-  unshare --mount mmdebstrap --variant=extract --include=busybox-static,kmod,iproute2,bash,keepalived,linux-image-amd64 trixie root
+  unshare --mount mmdebstrap --variant=extract --include=busybox-static,kmod,iproute2,bash,keepalived,nftables,linux-image-amd64 trixie root
   local version modules
   version=$(ls root/usr/lib/modules)
   modules=root/usr/lib/modules/$version/kernel

@@ -47,6 +47,20 @@ with_shortcut() {
   each_path $WEB4 $WEB6 through shortcut download
 }
 
+# Merged packets pass the filters of lists, bans and closed ports, and a ban ends a connection that takes the shortcut.
+clients() {
+  trap 'on d1 "drover unban 0.0.0.0/0 ::/0; drover apply -f /tmp/open.yaml"' EXIT
+  set_shortcut true
+  on d1 "drover save >/tmp/open.yaml"
+  on d1 "sed -e 's,^    port: 80\$,&\n    clients: {deny: [198.51.100.0/24\, \"2001:db8:dead::/48\"]},' \\
+    -e 's,^  - $WEB4\$,  - {address: $WEB4\, other_ports: closed},' /tmp/open.yaml | drover apply -f -"
+  shows d1 'drover save | grep -cE "clients:|other_ports:"' '^4$'
+  on d1 'drover ban 203.0.113.0/24 2001:db8:beef::/48'
+  each_path $WEB4 $WEB6 upload
+  each_path $WEB4 $WEB6 through shortcut download
+  ends_connection "drover ban $LOW4"
+}
+
 # web2 still responds at its own addresses, so only a check through the VIPs can fail.
 checks() {
   trap 'change_vips web2 replace' EXIT

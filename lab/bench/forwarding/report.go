@@ -12,6 +12,9 @@ import (
 // noise is how far a ratio may exceed its target.
 const noise = 1.03
 
+// dropped is the traffic of banned clients.
+const dropped = "acks-dropped"
+
 // result is the measurement of one kind of traffic.
 type result struct {
 	traffic                      string
@@ -25,14 +28,18 @@ func (r result) String() string {
 	return fmt.Sprintf(resultFormat, r.traffic, r.instructions, r.sent, r.arrived, r.moved, r.frames)
 }
 
-// check returns an error unless the packets were forwarded correctly.
+// check returns an error unless the packets were forwarded correctly, or dropped.
 func (r result) check() error {
+	want := r.sent
+	if r.traffic == dropped {
+		want = 0
+	}
 	switch {
 	case r.sent == 0:
 		return errors.New("it was not measured")
 	case r.instructions <= 0:
 		return fmt.Errorf("%d instructions are impossible", r.instructions)
-	case r.arrived != r.sent || r.moved > 0:
+	case r.arrived != want || r.moved > 0:
 		return fmt.Errorf("%d of %d packets have arrived, %d of them at another server than before", r.arrived, r.sent, r.moved)
 	case r.traffic == "uploads" && 2*r.frames > r.sent:
 		return errors.New("the kernel has not merged the segments")
@@ -65,6 +72,8 @@ var rows = []row{
 	{"SYN flood", "syns", [2]float64{1.12, 1.1}, ""},
 	{"UDP with one_packet", "one-packet", [2]float64{1.2, 1.17}, ""},
 	{"1,000 connections with a packet in 12 s", "quiet", [2]float64{1.5, 1.55}, ""},
+	{"ACKs beside 100,000 bans; keepalived has none", "acks-allowed", [2]float64{1.31, 0.6}, ""},
+	{"ACKs that one of them drops; keepalived has an nftables set", dropped, [2]float64{0.5, 0.5}, ""},
 	{"ACKs beside an IPv6 VIP, against those without", "acks-dual-stack", [2]float64{1.07, 1.16}, "acks"},
 }
 

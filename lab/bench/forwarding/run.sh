@@ -12,7 +12,7 @@ cd "$2"
 
 build_initrd "$here/init" "$programs"/{drover,drover-director,drover-realserver,bench-forwarding}
 [ -n "${SUBJECTS:-}${PLANS:-}" ] || rm -f ./*.log
-for plan in ${PLANS:-sites many plain busy gro}; do
+for plan in ${PLANS:-sites many plain busy gro bans}; do
   memory=1536
   [ "$plan" != sites ] || memory=6144 # the shortcut's table may use a 32nd
   for subject in ${SUBJECTS:-keepalived drover shortcut}; do echo "$memory $subject $plan"; done
