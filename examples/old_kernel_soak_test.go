@@ -6,5 +6,5 @@ import "testing"
 
 //test:soak-old-kernel
 func TestExamplesOnOldestKernel(t *testing.T) {
-	runExamples(t, []string{"one-director", "two-directors", "dual-stack", "several-ports", "tunnels", "testdata/soak/capabilities"})
+	runExamples(t, []string{"one-director", "two-directors", "dual-stack", "several-ports", "tunnels", "surge", "testdata/soak/capabilities"})
 }

@@ -24,7 +24,7 @@ func TestNextToOtherPrograms(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", program, "./testdata/acceptall").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, lab := range []string{"two-directors", "tunnels", "several-ports"} {
+	for _, lab := range []string{"two-directors", "tunnels", "several-ports", "surge"} {
 		for _, hook := range []string{"tcx", "tc"} {
 			for _, when := range []string{"before", "after"} {
 				t.Run(fmt.Sprintf("%s-%s-%s", lab, hook, when), func(t *testing.T) {
