@@ -337,7 +337,7 @@ func TestBeginningThatMayHaveArrivedIsEnded(t *testing.T) {
 		s.restart(s.d1)
 		s.sent, s.d1.doubtful = nil, !recovers
 		s.run(3600)
-		s.expect("d2 resolved outage/service/web", webRecovers) // each may have its own recipient
+		s.expect(webRecovers, "d2 resolved outage/service/web") // each may have its own recipient
 	}
 }
 
@@ -396,4 +396,16 @@ func TestDirectorThatCannotEvaluateStillSendsStoredEnds(t *testing.T) {
 	s.d1.cutOff, s.d1.stalled = false, true
 	s.run(60)
 	s.expect(webFails, webRecovers)
+}
+
+func TestKeyThatMayBeOpenIsNotReused(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink, s.d1.doubtful = "", true
+	s.run(60, allDown...)
+	s.sent, s.d1.doubtful, s.d1.rejected = nil, false, true
+	s.run(60)
+	s.run(20, allDown...)
+	s.d1.rejected = false
+	s.run(60, allDown...)
+	s.expect("d1 open outage/service/web/2")
 }

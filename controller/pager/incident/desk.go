@@ -128,11 +128,11 @@ func (d *desk) turn(sink string) time.Duration {
 	return 2 * relayDelay
 }
 
-// delay implements [schedule]. An end is left to the directors that have delivered the beginning, since each may have its own recipient.
+// delay implements [schedule]. An end is left to the directors whose beginning may have arrived, since each may have its own recipient.
 func (d *desk) delay(sink string, in *incident) time.Duration {
-	willEnd := func(r receipt) bool { return r.Open && r.Sink == sink && d.peers[r.Director].alive }
+	willEnd := func(r receipt) bool { return r.NeedsEnd() && r.Sink == sink && d.peers[r.Director].alive }
 	switch ended := !in.IsOpen(); {
-	case ended && receiptOf(in, sink, d.ledger.self).Open:
+	case ended && receiptOf(in, sink, d.ledger.self).NeedsEnd():
 		return 0
 	case ended && slices.ContainsFunc(in.Receipts, willEnd):
 		return max(relayDelay, d.turn(sink))

@@ -71,7 +71,7 @@ func (l *ledger) freeKey(key string, now time.Time) string {
 
 func occupiesKey(in *incident, now time.Time) bool {
 	awaitsEnd := func(r receipt) bool {
-		return r.Open && slices.Contains(in.Audience, r.Sink) && !slices.Contains(in.Delivered, r.Sink)
+		return r.NeedsEnd() && slices.Contains(in.Audience, r.Sink) && !slices.Contains(in.Delivered, r.Sink)
 	}
 	endIsOwed := now.Sub(in.Ended) <= maxEndAge && slices.ContainsFunc(in.Receipts, awaitsEnd)
 	return in.IsOpen() || in.Ended.Equal(now) || endIsOwed
