@@ -76,7 +76,7 @@ func newCourier(l *ledger, s Sinks) *courier {
 func (c *courier) deliver(now time.Time, when schedule) (busy bool) {
 	sinks, list := c.sinks.IncidentSinks(), c.ledger.sorted()
 	for _, name := range slices.Sorted(maps.Keys(sinks)) {
-		sink, queued := sinks[name], c.dropDelivered(name)
+		sink, queued := sinks[name], c.dropObsolete(name, now, when)
 		busy = busy || len(queued) > 0
 		for _, in := range list {
 			hadItsAttempt := sink.Once && receiptOf(in, name, c.ledger.self).Tried >= in.Message
@@ -132,13 +132,17 @@ func (c *courier) hasWrongState(sink string, in *incident) bool {
 	return !r.Open && p != nil && p.acceptedAt.After(time.UnixMilli(in.Message))
 }
 
-// dropDelivered removes the events from a queue that another director has delivered or superseded, and returns the other messages.
-func (c *courier) dropDelivered(sink string) (queued map[int64]bool) {
+// dropObsolete removes the events from a queue that another director has delivered or superseded, and the ends that must wait again. It
+// returns the other messages.
+func (c *courier) dropObsolete(sink string, now time.Time, when schedule) (queued map[int64]bool) {
 	queued = make(map[int64]bool)
 	c.sinks.RetainIncidents(sink, func(e *notify.Event) bool {
 		sent, _ := e.Mark.(incident)
 		in := c.ledger.incidents[e.Key]
 		if in != nil && in.Message >= sent.Message && c.isSettled(sink, in) {
+			return false
+		}
+		if in != nil && in.Message == sent.Message && when.holds(in, now) {
 			return false
 		}
 		queued[sent.Message] = true

@@ -409,3 +409,17 @@ func TestKeyThatMayBeOpenIsNotReused(t *testing.T) {
 	s.run(60, allDown...)
 	s.expect("d1 open outage/service/web/2")
 }
+
+func TestQueuedEndWaitsWhileItsProblemIsBack(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink = ""
+	s.run(60, allDown...)
+	s.sent, s.d1.cutOff = nil, true
+	s.run(22)
+	s.run(20, allDown...)
+	s.d1.cutOff = false
+	s.run(600, allDown...)
+	s.expect("d1 open outage/service/web/2")
+	s.run(60)
+	s.expect("d1 resolved outage/service/web/2", webRecovers)
+}
