@@ -41,6 +41,8 @@ type Options struct {
 	Outdated func(ctx context.Context, e *Event) (outdated, known bool)
 	// Trouble is called when a sink loses events, and when it has recovered. It must not block.
 	Trouble func(level slog.Level, sink, text string)
+	// Prepare is called before each attempt, which waits for it. It must return immediately when ctx ends.
+	Prepare func(ctx context.Context, e *Event)
 	// Finished is called after the last attempt of a queue for an event, while that is still in the queue. An incident is not retried
 	// after an unconfirmed attempt.
 	Finished func(sink string, e *Event, o Outcome)
@@ -76,6 +78,9 @@ func New(o Options) (*Notifier, error) {
 	}
 	if o.Trouble == nil {
 		o.Trouble = func(slog.Level, string, string) {}
+	}
+	if o.Prepare == nil {
+		o.Prepare = func(context.Context, *Event) {}
 	}
 	if o.Finished == nil {
 		o.Finished = func(string, *Event, Outcome) {}

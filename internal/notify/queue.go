@@ -215,6 +215,9 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 			}
 			continue
 		}
+		for _, e := range list {
+			q.n.opts.Prepare(ctx, e)
+		}
 		attempt := ctx
 		if retrying {
 			attempt = q.recheckWhenConnected(ctx, list, min(maxDoubt, s.Timeout/2))

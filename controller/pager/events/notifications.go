@@ -50,7 +50,7 @@ func NewNotifications(f *spec.File, log *Log, spokesman Spokesman, o notify.Opti
 		t.name, _, _ = strings.Cut(host, ".")
 	}
 	o.Tell, o.Outdated, o.Trouble = t.mustSend, t.outdated, log.sinkProblem
-	o.Finished = incident.Finished
+	o.Prepare, o.Finished = incident.AwaitStored, incident.Finished
 	var err error
 	if t.notifier, err = notify.New(o); err != nil {
 		return nil, err

@@ -66,6 +66,8 @@ type courier struct {
 	sinks       Sinks
 	routes      map[route]*progress
 	unconfirmed map[string]streak // by sink
+	// beginnings has those in the queues, by key, as the receipts that apply if this process is killed.
+	beginnings map[string][]receipt
 }
 
 func newCourier(l *ledger, s Sinks) *courier {
@@ -75,6 +77,7 @@ func newCourier(l *ledger, s Sinks) *courier {
 // deliver queues the messages that are due, and reports whether any are still undelivered.
 func (c *courier) deliver(now time.Time, when schedule) (busy bool) {
 	sinks, list := c.sinks.IncidentSinks(), c.ledger.sorted()
+	c.beginnings = make(map[string][]receipt)
 	for _, name := range slices.Sorted(maps.Keys(sinks)) {
 		sink, queued := sinks[name], c.dropObsolete(name, now, when)
 		busy = busy || len(queued) > 0
@@ -91,6 +94,7 @@ func (c *courier) deliver(now time.Time, when schedule) (busy bool) {
 			waits := queued[in.Message] || now.Sub(p.seen) < when.delay(name, in) || now.Sub(p.queued) < requeueDelay
 			if !waits && !when.holds(in, now) && p.backoff.permits(in, now, sink.MayWork, when.turn(name)) {
 				p.queued = now
+				c.noteQueued(name, in)
 				c.sinks.SendIncident(name, eventOf(in, now))
 			}
 		}
@@ -146,9 +150,18 @@ func (c *courier) dropObsolete(sink string, now time.Time, when schedule) (queue
 			return false
 		}
 		queued[sent.Message] = true
+		c.noteQueued(sink, &sent)
 		return true
 	})
 	return queued
+}
+
+// noteQueued records that a message is in the queue of a sink.
+func (c *courier) noteQueued(sink string, sent *incident) {
+	if sent.IsOpen() {
+		r := receipt{Sink: sink, Director: c.ledger.self, Unconfirmed: sent.Message, UnconfirmedOpen: true}
+		c.beginnings[sent.Key] = append(c.beginnings[sent.Key], r)
+	}
 }
 
 func (c *courier) isSettled(sink string, in *incident) bool {
@@ -161,7 +174,7 @@ func (c *courier) finished(sink string, sent incident, o notify.Outcome, now tim
 	switch o {
 	case notify.Accepted:
 		p.acceptedAt, r.Accepted, r.Open = now, sent.Message, sent.IsOpen()
-		sent.Delivered, sent.Tentative = []string{sink}, false
+		sent.Delivered, sent.Tentative = []string{sink}, sent.Tentative && !sent.IsOpen()
 		c.ledger.merge(sent, now)
 	case notify.Unconfirmed:
 		r.Unconfirmed, r.UnconfirmedOpen = sent.Message, sent.IsOpen()
@@ -176,5 +189,8 @@ func (c *courier) finished(sink string, sent incident, o notify.Outcome, now tim
 	}
 	if in := c.ledger.incidents[sent.Key]; in != nil {
 		in.Receipts = mergeReceipts(in.Receipts, []receipt{r})
+	} else if sent.Tentative { // it was retracted during the attempt
+		sent.Receipts = mergeReceipts(sent.Receipts, []receipt{r})
+		c.ledger.retract(&sent, now)
 	}
 }

@@ -423,3 +423,45 @@ func TestQueuedEndWaitsWhileItsProblemIsBack(t *testing.T) {
 	s.run(60)
 	s.expect("d1 resolved outage/service/web/2", webRecovers)
 }
+
+// The queue of d1 stands for an attempt that its recipient accepts just before the kill.
+func TestBeginningBeforeAKillIsEnded(t *testing.T) {
+	for _, active := range []string{"d1", ""} {
+		s := newSite(t)
+		s.active, s.d1.cutOff, s.d2.cutOff = active, true, true
+		s.run(10, vipDown(webVIP))
+		s.active, s.failed, s.d1.published, s.d2.cutOff = "d2", []string{"d1"}, nil, false
+		s.run(120)
+		s.sent, s.failed, s.d1.cutOff = nil, nil, false
+		s.restart(s.d1)
+		s.d1.receive(map[string]peer{"d2": {Incidents: *s.d2.published, alive: true}}, s.now)
+		s.run(120)
+		s.expect("d1 resolved outage/vip/10.0.0.100")
+	}
+}
+
+func TestUnconfirmedBeginningOfAnIsolatedDirectorIsEnded(t *testing.T) {
+	for name, fail := range map[string]func(s *site){
+		"its attempts have ended": func(*site) {},
+		"it restarts":             func(s *site) { s.restart(s.d2) },
+		"an attempt outlasts the partition": func(s *site) {
+			late := *s.d2.ledger.open()[0]
+			late.Receipts = nil
+			clear(s.d2.ledger.incidents)
+			s.d2.courier.finished("pager", late, notify.Unconfirmed, s.now)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.isolated, s.d2.doubtful = map[string][]problem.Problem{"d2": {vipDown(webVIP)}}, true
+			s.run(60)
+			fail(s)
+			s.sent, s.isolated, s.d2.doubtful = nil, nil, false
+			s.run(600)
+			s.expect("d2 resolved outage/vip/10.0.0.100")
+			if n := len(s.d1.ledger.incidents) + len(s.d2.ledger.incidents); n > 0 {
+				t.Errorf("%d incidents remain", n)
+			}
+		})
+	}
+}

@@ -149,7 +149,7 @@ func (d *desk) holds(in *incident, now time.Time) bool {
 	return mayWait && (starting || d.tracker.hasReturned(in))
 }
 
-// record returns what this director publishes and stores.
+// record returns what this director publishes.
 func (d *desk) record() gossip.Incidents {
 	r := gossip.Incidents{Sinks: d.ownSinks(), Planned: d.tracker.plannedOnsets(), Stalled: d.stalled}
 	for _, in := range d.ledger.sorted() {

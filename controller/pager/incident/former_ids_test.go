@@ -55,7 +55,7 @@ func TestTwoPortsKeepTheirIncidentsThrough010(t *testing.T) {
 	s.run(60, noMail, noWeb)
 	s.sent = nil
 	for _, d := range []*director{s.d1, s.d2} {
-		s.start(d, regexp.MustCompile(`,"(finding|port)":[^,}]*`).ReplaceAll(encodeFile(d.record()), nil))
+		s.start(d, regexp.MustCompile(`,"(finding|port)":[^,}]*`).ReplaceAll(encodeFile(d.stored()), nil))
 		d.published = nil
 	}
 	s.run(60, noMail, noWeb)

@@ -97,6 +97,23 @@ func (l *ledger) end(in *incident, now time.Time) {
 	l.announce(in, now)
 }
 
+// retract forgets a tentative incident. If a recipient of this director may have it open, it ends instead, for that recipient alone.
+func (l *ledger) retract(in *incident, now time.Time) {
+	switch {
+	case !l.owesEnd(in):
+		delete(l.incidents, in.Key)
+	case in.IsOpen():
+		in.Ended, in.Outcome = now, "its director had no contact with an active one"
+		in.Problems, in.Text = nil, ""
+		l.announce(in, now)
+	}
+}
+
+// owesEnd reports whether a recipient of this director may have the key of an incident open.
+func (l *ledger) owesEnd(in *incident) bool {
+	return slices.ContainsFunc(in.Receipts, func(r receipt) bool { return r.Director == l.self && r.NeedsEnd() })
+}
+
 // repeat makes the open outages of other directors due again: a relay on their hosts may have failed with them.
 func (l *ledger) repeat(now time.Time) {
 	for _, in := range l.open() {

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"context"
 	"time"
 
 	"github.com/drover-lb/drover/internal/notify"
@@ -9,7 +10,8 @@ import (
 // mark is the Mark of an event that a pager has queued. It names the pager, so that the sinks can report to it without holding it.
 type mark struct {
 	incident
-	pager *Pager
+	pager  *Pager
+	stored <-chan struct{} // for a beginning: closed once the file has it, or the write has failed; otherwise nil
 }
 
 // markingSinks adds a pager to the Mark of its events, which is only an incident for its desk.
@@ -20,7 +22,11 @@ type markingSinks struct {
 
 func (s markingSinks) SendIncident(sink string, e notify.Event) {
 	in, _ := e.Mark.(incident)
-	e.Mark = mark{in, s.pager}
+	m := mark{incident: in, pager: s.pager}
+	if in.IsOpen() {
+		m.stored = s.pager.store.requestWrite()
+	}
+	e.Mark = m
 	s.Sinks.SendIncident(sink, e)
 }
 
@@ -31,6 +37,18 @@ func (s markingSinks) RetainIncidents(sink string, keep func(*notify.Event) bool
 		plain.Mark = sent.incident
 		return keep(&plain)
 	})
+}
+
+// AwaitStored returns once the file shows that the beginning in an event may arrive, so that its end is sent even after a kill. A stalled
+// disk delays it by at most maxStoreWait. It ignores other events.
+func AwaitStored(ctx context.Context, e *notify.Event) {
+	if sent, ok := e.Mark.(mark); ok && sent.stored != nil {
+		select {
+		case <-sent.stored:
+		case <-time.After(time.Until(e.Time.Add(maxStoreWait))):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Finished records the outcome of the last attempt of a queue for an event. It ignores events that no pager has sent.
@@ -48,8 +66,8 @@ func Doubtful(e *notify.Event) time.Time {
 	return time.Time{}
 }
 
-// Retract forgets the incident of an event for which [Doubtful] has turned out to be right. It reports false if a sink has received that
-// incident meanwhile, and so needs its end.
+// Retract forgets the incident of an event for which [Doubtful] has turned out to be right. It reports false if a sink may have received
+// that incident, and so needs its end.
 func Retract(e *notify.Event) (retracted bool) {
 	sent, ok := e.Mark.(mark)
 	if !ok {
@@ -58,10 +76,10 @@ func Retract(e *notify.Event) (retracted bool) {
 	sent.pager.update(func(d *desk) {
 		in := d.ledger.incidents[e.Key]
 		same := in != nil && in.Opened.Equal(Doubtful(e))
-		retracted = !same || in.Tentative || e.State != notify.Resolved
 		if same && in.Tentative {
-			delete(d.ledger.incidents, e.Key)
+			d.ledger.retract(in, time.Now())
 		}
+		retracted = !same || d.ledger.incidents[e.Key] == nil || e.State != notify.Resolved
 	})
 	return retracted
 }

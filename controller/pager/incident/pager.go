@@ -48,7 +48,7 @@ func New(o Options) *Pager {
 func (p *Pager) Run(ctx context.Context) {
 	var storing sync.WaitGroup
 	defer storing.Wait()
-	storing.Go(func() { p.store.run(ctx, p.record) })
+	storing.Go(func() { p.store.run(ctx, p.stored) })
 	received, stop := p.o.Node.WatchRecords(gossip.IncidentsRecord.Key())
 	defer stop()
 	for {
@@ -72,9 +72,9 @@ func (p *Pager) exchange() (busy bool) {
 	p.mu.Lock()
 	p.desk.receive(peers, now)
 	busy = p.desk.deliver(now)
-	record := p.desk.record()
+	record, stored := p.desk.record(), p.desk.stored()
 	p.mu.Unlock()
-	p.store.update(&record)
+	p.store.update(&stored)
 	if err := gossip.IncidentsRecord.Publish(p.o.Node, record.Fit()); err != nil {
 		p.o.Log.Warn("failed to share the incidents with the other directors", "error", err)
 	}
@@ -91,10 +91,10 @@ func (p *Pager) peers() map[string]peer {
 	return out
 }
 
-func (p *Pager) record() gossip.Incidents {
+func (p *Pager) stored() gossip.Incidents {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.desk.record()
+	return p.desk.stored()
 }
 
 // update changes the desk, and makes Run pass the result on.

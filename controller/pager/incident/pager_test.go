@@ -108,6 +108,28 @@ func TestOnlyAnUndeliveredIncidentIsRetracted(t *testing.T) {
 	}
 }
 
+func TestBeginningWaitsForTheFile(t *testing.T) {
+	for _, stalls := range []bool{false, true} {
+		dir := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			n, _ := gossiptest.Join(t, new(clustertest.Network), "d1", cluster.Director)
+			sent := make(channelSinks, 1)
+			p := New(Options{Node: n, Foreign: func() []string { return nil }, Sinks: sent, DataDir: dir, Log: slog.New(slog.DiscardHandler)})
+			evaluate(newSite(t), []*Pager{p}, allDown...)
+			p.exchange()
+			if !stalls {
+				runtest.Start(t, func(ctx context.Context) error { p.store.run(ctx, p.stored); return nil })
+			}
+			e := <-sent
+			AwaitStored(t.Context(), &e)
+			list, waited := p.store.load().List, time.Since(e.Time)
+			if stored := len(list) == 1 && p.desk.ledger.owesEnd(&list[0]); stored == stalls || (waited == maxStoreWait) != stalls {
+				t.Errorf("the disk stalls: %t; after %s, the file has %+v", stalls, waited, list)
+			}
+		})
+	}
+}
+
 func TestFailureToShareIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := gossiptest.Join(t, new(clustertest.Network), "d1", cluster.Director)
@@ -141,7 +163,7 @@ func TestRetract(t *testing.T) {
 		if c.known != nil {
 			p.desk.ledger.incidents["k"] = c.known
 		}
-		retracted := Retract(&notify.Event{Key: "k", State: c.state, Mark: mark{doubtful, p}})
+		retracted := Retract(&notify.Event{Key: "k", State: c.state, Mark: mark{incident: doubtful, pager: p}})
 		if kept := len(p.desk.ledger.incidents) > 0; retracted != c.retracted || kept != c.kept {
 			t.Errorf("%s: retracted is %t, and kept is %t", name, retracted, kept)
 		}

@@ -87,7 +87,7 @@ func newSite(t *testing.T) *site {
 }
 
 // restart replaces a director by a process that reads its file.
-func (s *site) restart(d *director) { s.start(d, encodeFile(d.record())) }
+func (s *site) restart(d *director) { s.start(d, encodeFile(d.stored())) }
 
 func (s *site) start(d *director, file []byte) {
 	stored, err := decodeFile(file)

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -23,6 +24,8 @@ import (
 const (
 	fileName = "incidents.json"
 	maxFile  = 64 << 20 // bytes
+	// maxStoreWait is how long a beginning waits for the file. It exceeds the pause between two writes.
+	maxStoreWait = 1500 * time.Millisecond
 )
 
 // savedIncident is an element of the file.
@@ -40,6 +43,9 @@ type store struct {
 	log     *slog.Logger
 	changed chan struct{} // capacity 1
 	last    gossip.Incidents
+
+	mu      sync.Mutex      // guards waiting
+	waiting []chan struct{} // closed after the next write
 }
 
 func newStore(dataDir string, log *slog.Logger) *store {
@@ -72,13 +78,38 @@ func (s *store) update(r *gossip.Incidents) {
 	}
 }
 
+// requestWrite returns a channel that is closed after a write that begins later has ended or failed; nil without a file.
+func (s *store) requestWrite() <-chan struct{} {
+	if s.path == "" {
+		return nil
+	}
+	written := make(chan struct{})
+	s.mu.Lock()
+	s.waiting = append(s.waiting, written)
+	s.mu.Unlock()
+	wakeup.Signal(s.changed)
+	return written
+}
+
 // run writes the file until ctx ends, and then once more.
 func (s *store) run(ctx context.Context, record func() gossip.Incidents) {
 	if s.path == "" {
 		return
 	}
-	atomicfile.Mirror(ctx, s.path, s.changed, func() []byte { return encodeFile(record()) }, func(err error) {
+	var covered []chan struct{} // by the current write
+	encode := func() []byte {
+		s.mu.Lock()
+		covered, s.waiting = s.waiting, nil
+		s.mu.Unlock()
+		return encodeFile(record())
+	}
+	failed := func(err error) {
 		s.log.Warn("failed to save the open incidents; the next process may repeat their messages", "error", err)
+	}
+	atomicfile.MirrorThen(ctx, s.path, s.changed, encode, failed, func() {
+		for _, written := range covered {
+			close(written)
+		}
 	})
 }
 
@@ -89,9 +120,7 @@ func encodeFile(r gossip.Incidents) []byte {
 		if in.IsOpen() {
 			x.Peak, x.Sent = in.Severity, true
 		}
-		if !in.Tentative {
-			list = append(list, x)
-		}
+		list = append(list, x)
 	}
 	if len(r.Planned) > 0 {
 		list = append(list, savedIncident{Planned: r.Planned})
@@ -139,10 +168,25 @@ func upgradeWatches(list []watch) (out []watch) {
 	return out
 }
 
+// stored returns the content of the file. A beginning in a queue counts as unconfirmed, because it may arrive just before a kill. A
+// tentative incident is only kept for its end.
+func (d *desk) stored() gossip.Incidents {
+	r := d.record()
+	for i := range r.List {
+		in := &r.List[i]
+		in.Receipts = mergeReceipts(in.Receipts, d.courier.beginnings[in.Key])
+	}
+	r.List = slices.DeleteFunc(r.List, func(in incident) bool { return in.Tentative && !d.ledger.owesEnd(&in) })
+	return r
+}
+
 // restore adds the content of the file.
 func (d *desk) restore(r gossip.Incidents, now time.Time) {
 	for _, in := range r.List {
 		d.ledger.merge(withFormerReceipts(in, d.ledger.self), now)
+		if in.Tentative {
+			d.ledger.retract(d.ledger.incidents[in.Key], now)
+		}
 	}
 	d.tracker.learnOnsets(r.Planned)
 	d.restored = now

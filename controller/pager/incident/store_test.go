@@ -22,7 +22,7 @@ func TestIncidentsSurviveARestart(t *testing.T) {
 	stopped, cancel := context.WithCancel(t.Context())
 	cancel()
 	for len(file.load().List) < 2 { // a stop only waits briefly for the disk
-		file.run(stopped, s.d1.record)
+		file.run(stopped, s.d1.stored)
 	}
 	s.start(s.d1, encodeFile(file.load()))
 	s.run(60, down("web3"))

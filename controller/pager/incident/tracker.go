@@ -98,7 +98,7 @@ func (t *tracker) step(s *Site, r role) {
 		t.attach(s.Time)
 	}
 	growing := t.record(findings, s.Time, blind)
-	t.settleTentative(r, blind)
+	t.settleTentative(r, blind, s.Time)
 	if vacant || r == following {
 		t.doubt(s.Time)
 	}
@@ -222,12 +222,12 @@ func (t *tracker) trimReplaced(v *inventory) {
 
 // settleTentative handles the incidents from a time without an active director, once there is one. A standby leaves them to its queues,
 // which drop them if another director has served.
-func (t *tracker) settleTentative(r role, blind bool) {
+func (t *tracker) settleTentative(r role, blind bool, now time.Time) {
 	for _, in := range t.ledger.sorted() {
 		switch {
 		case !in.Tentative || t.vacant:
 		case r != sending:
-			delete(t.ledger.incidents, in.Key)
+			t.ledger.retract(in, now)
 		case !blind && slices.ContainsFunc(in.Problems, func(w watch) bool { return t.entries[idOf(&w)].present }):
 			in.Tentative = false
 		}

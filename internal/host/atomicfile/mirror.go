@@ -20,10 +20,15 @@ const (
 // Mirror writes the JSON object that encode returns to a file whenever changed is signalled, and when ctx ends. It creates no file for an
 // empty object, and returns even if the disk stalls. Failed writes are retried, and the first error of a series is passed to failed.
 func Mirror(ctx context.Context, path string, changed chan struct{}, encode func() []byte, failed func(error)) {
+	MirrorThen(ctx, path, changed, encode, failed, func() {})
+}
+
+// MirrorThen is like [Mirror]. After each call of encode, it calls done once the file has that content, or the write has failed.
+func MirrorThen(ctx context.Context, path string, changed chan struct{}, encode func() []byte, failed func(error), done func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		mirror(ctx, path, changed, encode, failed)
+		mirror(ctx, path, changed, encode, failed, done)
 	}()
 	<-ctx.Done()
 	select {
@@ -32,7 +37,7 @@ func Mirror(ctx context.Context, path string, changed chan struct{}, encode func
 	}
 }
 
-func mirror(ctx context.Context, path string, changed chan struct{}, encode func() []byte, failed func(error)) {
+func mirror(ctx context.Context, path string, changed chan struct{}, encode func() []byte, failed func(error), done func()) {
 	RemoveLeftovers(path)
 	written, err := os.ReadFile(path)
 	if err != nil {
@@ -54,6 +59,7 @@ func mirror(ctx context.Context, path string, changed chan struct{}, encode func
 			}
 			failing = err != nil
 		}
+		done()
 		if failing {
 			wakeup.Signal(changed)
 		}
