@@ -5,7 +5,7 @@
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
-# A directory with the programs of another version, which `make bench` measures in the same run.
+# A directory with the programs of another version, which `make bench` and `make bench-availability` measure in the same run.
 BASELINE ?=
 
 bench: kernel bench-distributor bench-files
@@ -60,7 +60,7 @@ bench-connections: newest
 # ARGS='-length 20s' shows which outages last until the repair.
 bench-availability: event-tools
 	$(call need,keepalived=keepalived)
-	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
+	BASELINE=$(abspath $(BASELINE)) DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
 	  -exec '$(CURDIR)/lab/faulttest/availability.sh $(BUILD)' -seed $(SEED) -rows '$(ROWS)' $(ARGS)
 
 bench-buckets: newest

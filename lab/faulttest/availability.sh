@@ -4,6 +4,9 @@
 # Runs the same events and clients with Drover and keepalived, both with their defaults and tuned. Prints a table, and keeps each trial and
 # its timeline in BUILD/logs. Fails if Drover is worse than its counterpart by more than events_bench_test.go allows.
 #
+# If BASELINE names a directory with the programs of another version, it runs those beside Drover's defaults instead, and fails for an
+# outage that is longer than chance explains.
+#
 # As root, floating addresses run in namespaces of this host. All other sites run in lab kernels, two at a time, as each needs a core.
 set -eu
 build=$1 status=0
@@ -17,21 +20,42 @@ measure() {
   kernel=$1 systems=$2 jobs=
   shift 2
   for system in $systems; do
-    "$@" -programs "$build" -timeline -kernel "$kernel" -system "$system" >>"$log-$system.log" 2>&1 </dev/null &
+    programs=$build kind=$system
+    [ "$system" != baseline ] || programs=$BASELINE kind=default
+    "$@" -programs "$programs" -timeline -kernel "$kernel" -system "$kind" >>"$log-$system.log" 2>&1 </dev/null &
     jobs="$jobs $!"
   done
   for job in $jobs; do wait "$job" || status=1; done
 }
 
-rest=
+defaults='default keepalived' tuned='keep tuned-keepalived' rest=
+[ -z "${BASELINE:-}" ] || defaults='default baseline' tuned=
 if [ "$(id -u)" = 0 ]; then
   [ -d /etc/drover ] || trap 'rmdir /etc/drover 2>/dev/null || true' EXIT # a mount point
-  measure host 'default keepalived keep tuned-keepalived' unshare --net --mount --pid --kill-child --mount-proc "$@"
+  measure host "$defaults $tuned" unshare --net --mount --pid --kill-child --mount-proc "$@"
   rest=lab
 fi
-for pair in 'default keepalived' 'keep tuned-keepalived'; do
+for pair in "$defaults" "$tuned"; do
   measure "$rest" "$pair" "$build/drover" lab exec --memory 1536 --timeout 90m -- "$@"
 done
+
+if [ -n "${BASELINE:-}" ]; then
+  awk -F '|' '
+    BEGIN { print "| event | site | Drover | baseline |\n|---|---|---|---|" }
+    /--- FAIL/ { failed = failed FILENAME ":" $0 "\n" }
+    $1 == "outage" && FILENAME == ARGV[1] { outage[$2] = $5; error[$2] = $6 }
+    $1 == "outage" && FILENAME == ARGV[2] && $2 in outage {
+      rows++
+      printf "| `%s` | %s | %.2f ± %.2f | %.2f ± %.2f |\n", $3, $4, $5, $6, outage[$2], error[$2]
+      chance = 2 * sqrt($6 ^ 2 + error[$2] ^ 2) + 0.05 # the clients are 50 ms apart
+      if ($5 - outage[$2] > chance) failed = failed "FAIL: " $3 "@" $4 ": the outage is longer than with the baseline\n"
+    }
+    END {
+      printf "\nEach cell: the mean outage in seconds, and its standard error\n%s", failed
+      exit failed != "" || !rows
+    }' "$log-baseline.log" "$log-default.log" || status=1
+  exit $status
+fi
 
 awk -F '|' '
   function judge(n, own, peer,    i) {

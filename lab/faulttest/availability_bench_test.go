@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -93,6 +94,7 @@ func measureRow(t *testing.T, row event, number uint64, events []event) {
 	default:
 		fmt.Printf("row|%s|%d|%s|%s|%.1f|%.0f|%.0f|%.0f|%.1f|%g|%t\n", *system, number, row.name, row.site, mean(columns[0]),
 			median(columns[1]), median(columns[2]), median(columns[3]), mean(columns[4]), cmp.Or(row.allowed, time.Second).Seconds(), row.routine)
+		fmt.Printf("outage|%d|%s|%s|%.3f|%.3f\n", number, row.name, row.site, mean(columns[0]), standardError(columns[0]))
 	}
 }
 
@@ -101,6 +103,15 @@ func mean(values []float64) (m float64) {
 		m += v / float64(len(values))
 	}
 	return m
+}
+
+// standardError returns the standard deviation of the mean, or 0 for a single value.
+func standardError(values []float64) float64 {
+	m, n, squares := mean(values), float64(len(values)), 0.0
+	for _, v := range values {
+		squares += (v - m) * (v - m)
+	}
+	return math.Sqrt(squares / max(1, n-1) / n)
 }
 
 func measureEvent(t *testing.T, e event, seed uint64) impact {
