@@ -50,6 +50,8 @@ rules_for_each_packet() {
   enforced 'chain c of table inet t has a limit' "$(nft_input "$TO_WEB $SLOW drop")"
   enforced 'table netdev t has a limit' \
     "nft 'table netdev t { chain c { type filter hook ingress device eth0 priority 0; $TO_WEB $SLOW drop; }; }'"
+  enforced 'table netdev t has a limit' \
+    "nft 'table netdev t { chain c { type filter hook egress device eth0 priority 0; $TO_WEB $SLOW drop; }; }'"
   enforced 'a quota' "$(nft_input "$TO_WEB quota over 3 kbytes drop")"
   enforced 'elements of the set s' "$(nft_input "$TO_WEB ip saddr @s drop" "set s { type ipv4_addr; $SLOW; elements = { $LOW4 }; };")"
   enforced 'iptables has the match hashlimit' "iptables-nft -A INPUT $IPT_TO_WEB $IPT_SLOW -j DROP"
