@@ -59,6 +59,9 @@ guest() {
   return 1
 }
 
+# The timers of the daemons follow the guest's clock, which is many times slower than this host's while the guest is busy.
+clock() { guest 'read -r seconds _ </proc/uptime; echo ${seconds%.*}'; }
+
 # on HOST COMMAND: run a command on a host of the guest, in the directory site
 on() { guest "nsenter -t \$(cat /tmp/$1.pid) -n -m -u bash -ec $(printf %q "cd /site; ${*:2}")"; }
 

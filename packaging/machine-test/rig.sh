@@ -9,12 +9,15 @@ if [ -z "${RIG:-}" ]; then # run the script again in namespaces of its own; all 
 fi
 say() { echo "== $SECONDS s: $*"; }
 
+# Prints the seconds by which await measures.
+clock() { echo $SECONDS; }
+
 # await SECONDS COMMAND...: repeat a command until it succeeds
 await() {
-  local end=$((SECONDS + $1))
+  local end=$(($(clock) + $1))
   shift
   until "$@" >"$RIG/last" 2>&1; do
-    [ $SECONDS -lt $end ] || { say "timed out: $*"; cat "$RIG/last"; return 1; }
+    [ "$(clock)" -lt $end ] || { say "timed out: $*"; cat "$RIG/last"; return 1; }
     sleep 1
   done
 }
