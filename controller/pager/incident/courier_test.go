@@ -424,7 +424,7 @@ func TestQueuedEndWaitsWhileItsProblemIsBack(t *testing.T) {
 	s.expect("d1 resolved outage/service/web/2", webRecovers)
 }
 
-// The queue of d1 stands for an attempt that its recipient accepts just before the kill.
+// The queue of d1 represents an attempt that its recipient accepts just before the kill.
 func TestBeginningBeforeAKillIsEnded(t *testing.T) {
 	for _, active := range []string{"d1", ""} {
 		s := newSite(t)

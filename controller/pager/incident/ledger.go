@@ -97,7 +97,7 @@ func (l *ledger) end(in *incident, now time.Time) {
 	l.announce(in, now)
 }
 
-// retract forgets a tentative incident. If a recipient of this director may have it open, it ends instead, for that recipient alone.
+// retract forgets a tentative incident. If a recipient of this director may have it open, it ends instead, only for that recipient.
 func (l *ledger) retract(in *incident, now time.Time) {
 	switch {
 	case !l.owesEnd(in):
