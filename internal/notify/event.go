@@ -37,6 +37,8 @@ type Event struct {
 	Repeated               bool   // for kind incident: another director has sent it before it failed
 	// Peak is the highest level that a resolved incident had, and is not sent. Sinks for that level also receive the end.
 	Peak slog.Level
+	// Requeued is set if a pager has queued the same message before, so that its first attempt is a retry. It is not sent.
+	Requeued bool
 	// Mark is for the functions of [Options], and is not sent.
 	Mark any
 }

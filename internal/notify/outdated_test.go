@@ -60,6 +60,32 @@ func TestRetryDropsOutdatedEvents(t *testing.T) {
 	}
 }
 
+// During an outage, a director may never learn whether another one serves.
+func TestOnlyARequeuedEventWaitsAtAFailingSink(t *testing.T) {
+	for requeued, want := range map[bool]time.Duration{false: 0, true: maxDoubt} {
+		synctest.Test(t, func(t *testing.T) {
+			attempts := make(chan time.Time, 2)
+			f := &fake{answer: func(context.Context, []*Event) error {
+				attempts <- time.Now()
+				return &unconfirmedError{errors.New("exit status 1")}
+			}}
+			unknown := func(context.Context, *Event) (bool, bool) { return false, false }
+			w := start(t, Options{Outdated: unknown}, map[string]*fake{"a": f}, plainSink("a", func(s *notifyconf.Sink) {
+				s.Events, s.Webhook, s.Script = append(s.Events, notifyconf.Incident), nil, &notifyconf.Script{}
+			}))
+			w.Add(Event{Kind: notifyconf.Incident, Level: slog.LevelError, Time: time.Now()})
+			<-attempts
+			time.Sleep(time.Minute)
+			queued := time.Now()
+			w.Add(Event{Kind: notifyconf.Incident, Level: slog.LevelError, Time: queued, Requeued: requeued})
+			if got := (<-attempts).Sub(queued); got != want {
+				t.Errorf("requeued %t: the attempt came after %s, want %s", requeued, got, want)
+			}
+			w.stop()
+		})
+	}
+}
+
 // A retry can connect before the director has contact with its cluster.
 func TestWebhookRechecksOnceItIsConnected(t *testing.T) {
 	var connections, requests atomic.Int32

@@ -191,12 +191,13 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 	defer q.dropRemaining()
 	delay := minPause
 	for retrying := false; ctx.Err() == nil; {
+		retrying = retrying || q.hasRequeued()
 		if s, _ := q.settings(); retrying {
 			q.dropOutdated(ctx, doubtLimit(&s))
 		}
 		s, send, list := q.next()
 		if len(list) == 0 {
-			delay, retrying = minPause, q.failing() // a pager queues its events again
+			delay, retrying = minPause, false
 			select {
 			case <-q.wake:
 				continue
@@ -251,6 +252,12 @@ func (q *queue) run(ctx context.Context, stop <-chan struct{}) {
 		}
 		retrying = true
 	}
+}
+
+func (q *queue) hasRequeued() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(q.list, func(e *Event) bool { return e.Requeued })
 }
 
 // failing reports whether the last attempt failed.

@@ -57,6 +57,7 @@ type attempts struct {
 	message int64
 	seen    time.Time
 	queued  time.Time // when it was last queued, unless that attempt was unconfirmed
+	offered bool      // it has been queued
 	backoff backoff
 }
 
@@ -93,9 +94,10 @@ func (c *courier) deliver(now time.Time, when schedule) (busy bool) {
 			}
 			waits := queued[in.Message] || now.Sub(p.seen) < when.delay(name, in) || now.Sub(p.queued) < requeueDelay
 			if !waits && !when.holds(in, now) && p.backoff.permits(in, now, sink.MayWork, when.turn(name)) {
-				p.queued = now
+				e := eventOf(in, now)
+				e.Requeued, p.offered, p.queued = p.offered, true, now
 				c.noteQueued(name, in)
-				c.sinks.SendIncident(name, eventOf(in, now))
+				c.sinks.SendIncident(name, e)
 			}
 		}
 	}

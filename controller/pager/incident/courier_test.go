@@ -465,3 +465,12 @@ func TestUnconfirmedBeginningOfAnIsolatedDirectorIsEnded(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyFurtherAttemptsAreRequeued(t *testing.T) {
+	s := newSite(t)
+	s.d2.sink, s.d1.doubtful = "", true
+	s.run(20, allDown...)
+	if len(s.sent) < 2 || s.sent[0].Requeued || !s.sent[1].Requeued {
+		t.Errorf("got %+v", s.sent)
+	}
+}
