@@ -43,19 +43,25 @@ var (
 		"port-blocked-on-holder", "switch-fails")
 	directorRoutine = append(tableRows("rolling-upgrade", "promote", "maintenance", "holder-stops", "holder-pauses"),
 		routineWork("reload", func(s *trialSite) { reloadDaemons(s.directors()...) }))
-	// If the failed server has the third vote, the right result is a refusal.
-	holderUpgrade = []*disturbance{routineWork("holder-is-upgraded", func(s *trialSite) { s.upgradeUnlessRefused(s.active) })}
+	// If the failed server has the third vote, or is on the standby of a floating address, the right result can be a refusal.
+	workOnDirectors = []*disturbance{
+		routineWork("holder-is-upgraded", func(s *trialSite) { s.upgradeUnlessRefused(s.active) }),
+		routineWork("standby-is-promoted", func(s *trialSite) { // so that another director ends the incident
+			_, text := s.standby.drover("", "promote", s.standby.name)
+			s.log.logf("fault", "%s", text)
+		}),
+	}
 )
 
 var comparedSites = []*comparedSite{
 	{name: "quick-start", kind: quickStart, configure: (*trialSite).initQuickStart, paged: true,
 		victims: []victims{oneOfThree, allOfThree},
 		faults:  slices.Concat(checkedFaults, directorFaults, tableRows("agents-killed")),
-		routine: slices.Concat(directorRoutine, tableRows("deployment", "agents-restart-in-turn")), workDuringFault: holderUpgrade},
+		routine: slices.Concat(directorRoutine, tableRows("deployment", "agents-restart-in-turn")), workDuringFault: workOnDirectors},
 	{name: "no-agents", kind: noAgents, configure: (*trialSite).initWithoutAgents, paged: true,
 		victims: []victims{oneOfThree, allOfThree, onlyServer},
 		faults:  slices.Concat(checkedFaults, directorFaults),
-		routine: slices.Concat(directorRoutine, tableRows("deployment")), workDuringFault: holderUpgrade},
+		routine: slices.Concat(directorRoutine, tableRows("deployment")), workDuringFault: workOnDirectors},
 	{name: "persistence", kind: quickStart, configure: (*trialSite).initQuickStart, persistent: true,
 		victims: []victims{oneOfThree, allOfThree},
 		faults:  slices.Concat(checkedFaults, tableRows("holder-loses-power")),
@@ -63,7 +69,7 @@ var comparedSites = []*comparedSite{
 	{name: "floating-pair", kind: floatingPair, configure: (*trialSite).initFloatingPair, paged: true,
 		victims: []victims{activeHost, bothHosts},
 		faults:  slices.Concat([]*disturbance{portCloses, appHangs}, directorFaults),
-		routine: directorRoutine, workDuringFault: holderUpgrade},
+		routine: directorRoutine, workDuringFault: workOnDirectors},
 	distributorSite(comparedSite{name: "distributor-http1", configure: func(s *trialSite) { s.writeDistributor("http") }}, healthFaults),
 	distributorSite(comparedSite{name: "distributor-h2c", configure: func(s *trialSite) { s.writeDistributor("h2c") }}, healthFaults),
 	distributorSite(comparedSite{name: "haproxy-http1", configure: func(s *trialSite) { s.importHAProxy("") }}, healthFaults),
