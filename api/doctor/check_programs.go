@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/internal/host/program"
@@ -27,46 +25,31 @@ func readMissing(f *Facts) func(context.Context) (func(*Facts), error) {
 		var out []Missing
 		var denied []Finding
 		denials := f.readDenials()
-		add := func(by Role, use, path string, look func(string) error) {
-			denied = append(denied, denials.take(by, use, path)...)
-			if err := look(path); err != nil && path != "" && !slices.ContainsFunc(out, func(m Missing) bool { return m.Path == path }) {
-				out = append(out, Missing{by, use, path, err.Error()})
+		add := func(m Missing) {
+			if !slices.ContainsFunc(out, func(o Missing) bool { return o.Path == m.Path }) {
+				out = append(out, m)
 			}
 		}
-		executable := func(path string) error { _, err := exec.LookPath(path); return err }
-		file := func(path string) error { _, err := os.Stat(path); return err }
+		examine := func(by Role, use string, argv []string, user string) {
+			denied = append(denied, denials.take(by, use, argv[0])...)
+			if obstacle := program.FindObstacle(argv, user); obstacle != nil {
+				add(Missing{by, use, obstacle.Path, obstacle.Err.Error()})
+			}
+		}
 		if d := f.Director; d != nil {
-			for i := range d.Spec.Services {
-				for _, c := range d.Spec.Services[i].Checks {
-					path, _, _ := strings.Cut(c.Script.Command, "\n")
-					add(Director, fmt.Sprintf("a check of service %q fails", d.Spec.Services[i].Name), path, executable)
-				}
-			}
-			for i := range d.Notify {
-				if s := d.Notify[i].Script; s != nil {
-					add(Director, fmt.Sprintf("notifications of %q are lost", d.Notify[i].Name), s.Command[0], executable)
-				}
-			}
-			if d.Cluster != nil {
-				for _, t := range d.Cluster.Trackers {
-					if len(t.Command) == 0 {
-						continue
-					}
-					add(Director, fmt.Sprintf("tracker %s fails, and this director cannot be active", t.Name), t.Command[0], executable)
-				}
-			}
-			for _, h := range d.RoleHooks {
-				for _, path := range h.Programs() {
-					add(Director, fmt.Sprintf("role hook %s fails", h.Name), path, executable)
-				}
+			for _, p := range d.Programs() {
+				examine(Director, p.Effect, p.Argv, p.User)
 			}
 			if d.BGP != nil {
 				for _, p := range d.BGP.Peers {
-					add(Director, fmt.Sprintf("router %s keeps the password that it has, and gets no session after a restart of drover-speaker", p.Address), p.PasswordFile, file)
+					use := fmt.Sprintf("router %s keeps the password that it has, and gets no session after a restart of drover-speaker", p.Address)
+					if _, err := os.Stat(p.PasswordFile); err != nil && p.PasswordFile != "" {
+						add(Missing{Director, use, p.PasswordFile, err.Error()})
+					}
 				}
 			}
 		}
-		f.agentPrograms(func(use, path string) { add(RealServer, use, path, executable) })
+		f.agentPrograms(func(use, path string) { examine(RealServer, use, []string{path}, "") })
 		return func(f *Facts) { f.Missing, f.denied = out, denied }, nil
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/spelling"
 	"github.com/drover-lb/drover/internal/daemon/process"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/host/sysctl"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -172,35 +173,9 @@ func unreachableServers(s *spec.Spec) (out []string) {
 
 // missingPrograms returns the programs for checks, notifications, trackers and role hooks that this host cannot run.
 func missingPrograms(f *spec.File) (out []string) {
-	check := func(what, path string) {
-		if path == "" {
-			return
-		}
-		if why := process.ProgramProblem(path); why != "" && !slices.Contains(out, what+": "+why) {
-			out = append(out, what+": "+why)
-		}
-	}
-	for i := range f.Spec.Services {
-		for j := range f.Spec.Services[i].Checks {
-			path, _, _ := strings.Cut(f.Spec.Services[i].Checks[j].Script.Command, "\n")
-			check(fmt.Sprintf("service %q: check", f.Spec.Services[i].Name), path)
-		}
-	}
-	for i := range f.Notify {
-		if x := f.Notify[i].Script; x != nil {
-			check("notify: "+f.Notify[i].Name, x.Command[0])
-		}
-	}
-	if f.Cluster != nil {
-		for i := range f.Cluster.Trackers {
-			if t := &f.Cluster.Trackers[i]; t.Check == nil {
-				check("tracker "+t.Name, t.Command[0])
-			}
-		}
-	}
-	for i := range f.RoleHooks {
-		for _, path := range f.RoleHooks[i].Programs() {
-			check("role hook "+f.RoleHooks[i].Name, path)
+	for _, p := range f.Programs() {
+		if obstacle := program.FindObstacle(p.Argv, p.User); obstacle != nil && !slices.Contains(out, p.Of+": "+obstacle.Error()) {
+			out = append(out, p.Of+": "+obstacle.Error())
 		}
 	}
 	return out

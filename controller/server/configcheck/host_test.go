@@ -74,3 +74,19 @@ services:
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// The file of a director in a cluster has no checks, only their commands.
+func TestPermittedCommandsThatCannotStart(t *testing.T) {
+	script := filetest.Temp(t, "check", "exit 0\n")
+	filetest.Chmod(t, script, 0o755)
+	f, err := spec.Parse("director.yaml", []byte("director: {interface: lo, scripts: true, script_commands: [{command: ["+script+", 1], user: root}, "+
+		"{command: [/bin/sh, "+script+"], user: root}, {command: [/bin/true], user: no-such-user}]}\nvips: []\nservices: []\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{"script_commands: " + script + ": it does not begin with a line such as #!/bin/sh",
+		"script_commands: /bin/true: its user no-such-user does not exist on this host"}
+	if got := MissingOnHost(f); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}

@@ -33,15 +33,9 @@ type Hook struct {
 	Stop    []string // replaces Standby at a graceful shutdown
 }
 
-// Programs returns the paths of the hook's programs, without duplicates.
-func (h *Hook) Programs() []string {
-	var out []string
-	for _, argv := range [][]string{h.Active, h.Standby, h.Fault, h.Stop} {
-		if len(argv) > 0 && !slices.Contains(out, argv[0]) {
-			out = append(out, argv[0])
-		}
-	}
-	return out
+// Commands returns the commands of the hook, with their arguments.
+func (h *Hook) Commands() [][]string {
+	return slices.DeleteFunc([][]string{h.Active, h.Standby, h.Fault, h.Stop}, func(argv []string) bool { return len(argv) == 0 })
 }
 
 // RawHook is a role hook as written in the file.
@@ -111,7 +105,7 @@ func readHook(r *conf.Reader, raw *RawHook, pos conf.Pos) Hook {
 	if h.Standby == nil {
 		h.Standby = script
 	}
-	if len(h.Programs()) == 0 {
+	if len(h.Commands()) == 0 {
 		r.Errorf(pos, "", "has no program: must have at least one of: script, active, standby, fault, stop")
 	}
 	return h

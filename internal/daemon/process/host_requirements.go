@@ -1,28 +1,20 @@
 package process
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os/exec"
 
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/textfile"
 )
 
 // ProgramProblem returns why a program cannot run on this host; "" if it can.
 func ProgramProblem(path string) string {
-	_, err := exec.LookPath(path)
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, fs.ErrPermission):
-		err = errors.New("it is not executable")
-	case errors.Is(err, fs.ErrNotExist):
-		err = errors.New("program not found")
+	if obstacle := program.FindObstacle([]string{path}, ""); obstacle != nil {
+		return obstacle.Error()
 	}
-	return fmt.Sprintf("%s: %v on this host", path, err)
+	return ""
 }
 
 // FileProblem returns why a configured file cannot be read on this host, or that others can read a secret in it;

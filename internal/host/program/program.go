@@ -37,7 +37,7 @@ type Command struct {
 // that only consists of PATH and env. With a nil cred, it runs as the user of this process.
 func New(ctx context.Context, cred *syscall.Credential, env []string, argv ...string) *Command {
 	c := &Command{Cmd: exec.CommandContext(ctx, argv[0], argv[1:]...), sandbox: ownSandbox()}
-	c.Dir, c.Env = "/", append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, env...)
+	c.Dir, c.Env = "/", append([]string{"PATH=" + searchPath}, env...)
 	// A session instead of only a process group, because the scheduler may distribute CPU time among sessions (sched(7), autogroup).
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: cred}
 	c.Cancel = c.kill
