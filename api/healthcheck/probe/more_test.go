@@ -245,6 +245,8 @@ func TestSMTP(t *testing.T) {
 	}
 	for _, tc := range []struct{ addr, want string }{
 		{replies("220-hello\r\n220 ready\r\n", "250-a\r\n250 b\r\n", "221 bye\r\n"), ""},
+		{replies("220 old\r\n", "502 no\r\n", "250 ok\r\n", "221 bye\r\n"), ""},
+		{replies("220 old\r\n", "550 not you\r\n", "503 no\r\n"), "550 not you, expected 250"},
 		{replies("554 go away\r\n"), "554 go away, expected 220"},
 		{replies("220 ready\r\n", "421 too busy\r\n"), "421 too busy, expected 250"},
 		{replies("220-" + strings.Repeat("x", maxSMTP)), "the connection was closed without an answer"},

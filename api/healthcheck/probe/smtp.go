@@ -12,7 +12,7 @@ import (
 // maxSMTP is the maximum amount of data that is read from a mail server, in bytes.
 const maxSMTP = 64 << 10
 
-// smtp sends EHLO to a mail server (RFC 5321, sections 3.1 and 3.2), and then QUIT.
+// smtp sends EHLO to a mail server, HELO if it rejects that (RFC 5321, sections 3.1 and 3.2), and then QUIT.
 func (w *wire) smtp(ctx context.Context) error {
 	c, err := w.dial(ctx, "tcp")
 	if err != nil {
@@ -31,10 +31,24 @@ func (w *wire) smtp(ctx context.Context) error {
 		return err
 	}
 	w.progress.greeting.Store(false)
-	if err := reply(t, "EHLO "+w.target.Check.Helo, 250); err != nil {
+	err = reply(t, "EHLO "+w.target.Check.Helo, 250)
+	if refused, ok := errors.AsType[*smtpError](err); ok && refused.code/100 == 5 && reply(t, "HELO "+w.target.Check.Helo, 250) == nil {
+		err = nil // otherwise the first reply explains the failure best
+	}
+	if err != nil {
 		return err
 	}
 	return reply(t, "QUIT", 221)
+}
+
+// smtpError is a reply with an unexpected code.
+type smtpError struct {
+	code, expected int
+	text           string
+}
+
+func (e *smtpError) Error() string {
+	return fmt.Sprintf("%d %.200s, expected %d", e.code, e.text, e.expected)
 }
 
 // reply sends a command and expects a reply code.
@@ -47,7 +61,7 @@ func reply(t *textproto.Conn, command string, code int) error {
 	_, _, err := t.ReadResponse(code)
 	var refused *textproto.Error
 	if errors.As(err, &refused) {
-		return fmt.Errorf("%d %.200s, expected %d", refused.Code, refused.Msg, code)
+		return &smtpError{code: refused.Code, expected: code, text: refused.Msg}
 	}
 	return err
 }
