@@ -1,4 +1,4 @@
-# want: 5:11: services[0] ("web "): name: "web " is not a name: must be 1 to 63 letters, digits, dots, hyphens, underscores and spaces, starting with a letter or digit
+# want: 5:11: services[0] ("web "): name: "web " is not a name: must be 1 to 63 ASCII letters, digits, dots, hyphens, underscores and spaces, starting with a letter or digit
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:
