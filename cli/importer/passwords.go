@@ -43,8 +43,8 @@ func HidePasswords(command string) string {
 var secretInDirective = []*regexp.Regexp{
 	regexp.MustCompile(`^((?:misc_path|script|notify\w*|quorum_\w+|\w+command =) "?/\S+ ).+`), // the arguments of a program
 	regexp.MustCompile(`^(payload ).+`),
-	regexp.MustCompile(`^(request = "?)(?:[^"./?]*"?$|[^"?]*[ \\]).*`), // unless it is a path
-	regexp.MustCompile(`^(real6? = [^"]*")(?:[^"./?]+"|[^"?]*[ \\]).*`),
+	regexp.MustCompile(`^(request = )"?(?:[^"./?]*"?$|[^"?]*[ \\]).*`), // unless it is a path
+	regexp.MustCompile(`^(real6? = [^"]*)"(?:[^"./?]+"|[^"?]*[ \\]).*`),
 }
 
 // HideSecrets returns a directive of keepalived or ldirectord for a report: without queries, data that checks send, and arguments of

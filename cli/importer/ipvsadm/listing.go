@@ -1,6 +1,7 @@
 package ipvsadm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/cli/importer"
@@ -17,6 +18,9 @@ func (t *table) listing(source *importer.Source) {
 		at := importer.Place{File: source.Name, Line: i + 1}
 		if words[0] == "->" {
 			t.run(append(append([]string{"-a"}, service...), serverWords(words[1:])...), at, line)
+			if n := &t.report[len(t.report)-1]; slices.Contains(words, "Tunnel") && n.Outcome == importer.Translated {
+				n.Outcome, n.Why = importer.Approximated, "the listing has no type of tunnel, so IPIP is assumed: import the output of ipvsadm -Sn instead"
+			}
 			continue
 		}
 		protocol, ok := map[string]string{"TCP": "-t", "UDP": "-u", "SCTP": "--sctp-service", "FWM": "-f"}[words[0]]

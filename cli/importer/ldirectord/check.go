@@ -275,8 +275,16 @@ func (s *section) http(word string, r *real, c *spec.Check) {
 		l.mark(importer.NotTranslated, "%v", err)
 		return
 	}
-	c.HTTP.Body = expected
+	c.HTTP.Body = perlTokens.ReplaceAllStringFunc(expected, func(token string) string {
+		if token == "$" { // in Perl, it also matches before a final newline
+			return `\n?$`
+		}
+		return token
+	})
 }
+
+// perlTokens matches an escaped character, a class, or the anchor $.
+var perlTokens = regexp.MustCompile(`\\.|\[\^?\]?(?:\\.|[^\]])*\]|\$`)
 
 // redirects records that a check does not follow redirects, at the line that requests it if there is one.
 func (s *section) redirects(instead string) {

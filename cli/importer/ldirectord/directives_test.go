@@ -75,3 +75,24 @@ func TestDirectives(t *testing.T) {
 		}
 	}
 }
+
+func TestServesWhatLdirectordServes(t *testing.T) {
+	const service = "virtual=192.0.2.10:80\n real=10.0.0.11:80 gate 3\n"
+	for lines, want := range map[string]string{
+		" real=10.0.0.11:80 gate 7\n":                    "real_servers:\n      - {address: 10.0.0.11, weight: 7}\n",
+		" checktype=off\n fallback=10.0.0.99:80 gate\n":  "- {address: 10.0.0.11, weight: 0}\n      - 10.0.0.99\n",
+		" checktype=off\n fallback=10.0.0.11:80 gate\n":  "real_servers:\n      - 10.0.0.11\n",
+		" receive=\"^OK [$] \\$1$\"\n":                   `body: "^OK [$] \\$1\\n?$"`,
+		" service=simpletcp\n request=\"say hunter2\"\n": "",
+	} {
+		r, doc := imported(t, service+lines)
+		if !strings.Contains(doc, want) {
+			t.Errorf("%s: %q is not in\n%s", lines, want, doc)
+		}
+		for _, n := range r.Report {
+			if strings.Count(n.What, `"`)%2 != 0 {
+				t.Errorf("%s has an open quote", n.What)
+			}
+		}
+	}
+}

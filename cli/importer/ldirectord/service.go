@@ -22,7 +22,7 @@ const maxRange = 65536
 
 // service is a virtual service, with the details of real servers that its checks need.
 type service struct {
-	has map[ipvs.DestKey]bool // the keys of RealServers
+	index map[ipvs.DestKey]int // of RealServers
 	importer.Service
 	reals []real
 }
@@ -250,8 +250,8 @@ func (svc *service) add(r real, d spec.RealServer, first, last netip.Addr) error
 	if d.Port = importer.ServerPort(written, &svc.Service.Service, d.Forward); d.Port != written && svc.FWMark == 0 {
 		r.line.mark(importer.Approximated, "the port has no effect: packets keep the port of the virtual service")
 	}
-	if svc.has == nil {
-		svc.has = map[ipvs.DestKey]bool{}
+	if svc.index == nil {
+		svc.index = map[ipvs.DestKey]int{}
 	}
 	n := 0
 	for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
@@ -259,14 +259,12 @@ func (svc *service) add(r real, d spec.RealServer, first, last netip.Addr) error
 			return fmt.Errorf("more than %d addresses", maxRange)
 		}
 		d.Addr = a
-		if svc.has[d.DestKey] {
-			r.line.mark(importer.Translated, "%s is a duplicate, and counts once", d.DestKey)
+		if i, again := svc.index[d.DestKey]; again {
+			r.line.mark(importer.Translated, "%s is a duplicate, and counts once, with this weight", d.DestKey)
+			svc.RealServers[i].Weight = d.Weight
 			continue
 		}
-		if d.Name = a.String(); d.Port != svc.Port {
-			d.Name = d.DestKey.String()
-		}
-		svc.has[d.DestKey] = true
+		d.Name, svc.index[d.DestKey] = svc.nameOf(d.DestKey), len(svc.RealServers)
 		svc.RealServers, svc.reals = append(svc.RealServers, d), append(svc.reals, r)
 	}
 	if n == 0 {
@@ -282,9 +280,29 @@ func (s *section) health(svc *service) {
 		h.OnFail = spec.WeightZero
 	}
 	s.fallback(svc, &h)
-	if svc.Checks = s.checks(svc); len(svc.Checks) > 0 {
+	svc.Checks = s.checks(svc)
+	if len(svc.Checks) > 0 {
 		svc.Health = h
+	} else if kind, _ := s.kind(svc); kind == "off" && h.Sorry.Addr.IsValid() {
+		svc.serveFallback(h.Sorry)
 	}
+}
+
+// serveFallback makes the fallback an ordinary server of a service whose real servers are all switched off.
+func (svc *service) serveFallback(d ipvs.Destination) {
+	if i, listed := svc.index[d.DestKey]; listed {
+		svc.RealServers[i].Destination = d
+		return
+	}
+	svc.RealServers = append(svc.RealServers, spec.RealServer{Name: svc.nameOf(d.DestKey), Destination: d})
+}
+
+// nameOf returns the default name of a real server.
+func (svc *service) nameOf(k ipvs.DestKey) string {
+	if k.Port != svc.Port {
+		return k.String()
+	}
+	return k.Addr.String()
 }
 
 // fallback reads the server that takes over when no other is up. The global one does not apply to services by firewall mark.
