@@ -78,7 +78,8 @@ func importKeepalived(c *cli.Context) error {
 		}
 		id, _, _ = strings.Cut(name, ".")
 	}
-	r, err := keepalived.Read(c.Args().First(), keepalived.Options{ID: id})
+	installed := func() keepalived.Version { return keepalived.InstalledVersion(c.Context) }
+	r, err := keepalived.Read(c.Args().First(), keepalived.Options{ID: id, Installed: installed})
 	return printImport(c, r, err, "keepalived", c.Args().First())
 }
 

@@ -96,6 +96,9 @@ func TestTheSameResultHoweverTheFileIsSaved(t *testing.T) {
 			"Latin-1 comments":     f.with("f\xfcr\xa0\x85", "grün"),
 			"GBK comments, a mark": "\ufeff" + f.with("\xd6\xd0\xce\xc4", "grün"),
 		} {
+			if name == "keepalived" && (how == "UTF-16" || strings.HasPrefix(text, "\ufeff")) {
+				continue // keepalived decodes nothing, so neither does its importer
+			}
 			filetest.Write(t, path, text)
 			if got, err := f.read(t, path); err != nil || string(got) != string(want) {
 				t.Errorf("%s, %s: %v\n%s\nwant\n%s", name, how, err, got, want)
@@ -106,6 +109,9 @@ func TestTheSameResultHoweverTheFileIsSaved(t *testing.T) {
 
 func TestNoFileIsImportedInPart(t *testing.T) {
 	for name, f := range formats {
+		if name == "keepalived" {
+			continue // it imports the part that keepalived reads, and reports the rest
+		}
 		clean := f.with("a", "b")
 		cases := map[string]string{
 			clean + "\x00\x00":                    "has a zero byte",

@@ -1,11 +1,13 @@
 package keepalived
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -30,7 +32,7 @@ func (c *converter) serviceKeys(n *Node) ([]ipvs.Key, error) {
 	var all []ipvs.Key
 	for _, line := range g.Block {
 		keys, err := addresses(line.Words)
-		if err != nil {
+		if err != nil { // too many for the import
 			line.refuse("%v", err)
 			continue
 		}
@@ -43,10 +45,47 @@ func (c *converter) serviceKeys(n *Node) ([]ipvs.Key, error) {
 	return all, nil
 }
 
+// validateGroup removes the lines of a virtual_server_group that keepalived ignores, and returns why it ignores the whole group.
+func validateGroup(g *Node) string {
+	families := map[ipvs.Family]bool{}
+	g.skipIf(func(line *Node) string {
+		validate := func(n *Node) (string, bool) { return portAt(n, 1) }
+		if line.Words[0] == "fwmark" {
+			validate = lenient(0, maxUnsigned)
+		}
+		why, accepted := validate(line)
+		if !accepted {
+			return why
+		}
+		if why != "" {
+			g.remark(line, importer.Approximated, why)
+		}
+		keys, err := addresses(line.Words)
+		if err == nil {
+			families[keys[0].Family] = true
+		} else if !errors.Is(err, errLargeRange) {
+			return err.Error() + ", so keepalived ignores the line"
+		}
+		return ""
+	})
+	switch {
+	case len(g.Block) == 0:
+		return "it has no address, so keepalived ignores it"
+	case len(families) == 3:
+		return "it has IPv4, IPv6 and a firewall mark without a family, so keepalived ignores it"
+	}
+	return ""
+}
+
+var errLargeRange = fmt.Errorf("it has more than %d addresses", maxRange)
+
 // host reads an address. What follows it as in a range is ignored.
 func host(s string) (netip.Addr, error) {
 	if i := strings.IndexAny(s, "-/"); i >= 0 {
 		s = s[:i]
+	}
+	if strings.Contains(s, "%") {
+		return netip.Addr{}, errors.New("keepalived accepts no zone")
 	}
 	return netip.ParseAddr(s)
 }
@@ -98,7 +137,7 @@ func addresses(words []string) ([]ipvs.Key, error) {
 			return keys, nil
 		}
 		if len(keys) == maxRange {
-			return nil, fmt.Errorf("%s has more than %d addresses", words[0], maxRange)
+			return nil, errLargeRange
 		}
 	}
 }
@@ -110,7 +149,7 @@ func span(s string) (first, last netip.Addr, err error) {
 	}
 	if p, err := netip.ParsePrefix(s); err == nil {
 		if first = p.Addr(); first != p.Masked().Addr() {
-			return first, first, fmt.Errorf("%s is not the first address of its network: keepalived ignores it", s)
+			return first, first, fmt.Errorf("%s is not the first address of its network", s)
 		}
 		b := first.AsSlice()
 		for i := p.Bits(); i < len(b)*8; i++ {
@@ -131,7 +170,8 @@ func span(s string) (first, last netip.Addr, err error) {
 		if first.Is6() {
 			sep = ":"
 		}
-		if last, err = netip.ParseAddr(from[:strings.LastIndex(from, sep)+1] + to); err != nil {
+		last, err = netip.ParseAddr(from[:strings.LastIndex(from, sep)+1] + to)
+		if err != nil || last == first {
 			return bad()
 		}
 	}

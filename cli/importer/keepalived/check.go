@@ -25,14 +25,17 @@ func inherited(key string, blocks ...*Node) *Node {
 	return found
 }
 
+// checkKinds has the function that translates each type of check.
+var checkKinds = map[string]func(c *converter, check, server, virtual *Node, base *spec.Check) []spec.Check{
+	"TCP_CHECK": (*converter).tcp, "HTTP_GET": (*converter).http, "SSL_GET": (*converter).http, "SMTP_CHECK": (*converter).smtp,
+	"DNS_CHECK": (*converter).dns, "MISC_CHECK": (*converter).misc, "PING_CHECK": (*converter).ping, "UDP_CHECK": (*converter).udp,
+}
+
 // checks returns the checks of one real server.
 func (c *converter) checks(server, virtual *Node, d *spec.RealServer) []spec.Check {
 	var out []spec.Check
 	for _, n := range server.Block {
-		kind, ok := map[string]func(*Node, *Node, *Node, *spec.Check) []spec.Check{
-			"TCP_CHECK": c.tcp, "HTTP_GET": c.http, "SSL_GET": c.http, "SMTP_CHECK": c.smtp, "DNS_CHECK": c.dns, "MISC_CHECK": c.misc,
-			"PING_CHECK": c.ping, "UDP_CHECK": c.udp,
-		}[n.Words[0]]
+		kind, ok := checkKinds[n.Words[0]]
 		if !ok {
 			switch n.Words[0] {
 			case "BFD_CHECK":
@@ -45,7 +48,7 @@ func (c *converter) checks(server, virtual *Node, d *spec.RealServer) []spec.Che
 		n.done()
 		base := timing(n, server, virtual)
 		target(n, server, d, &base)
-		out = append(out, kind(n, server, virtual, &base)...)
+		out = append(out, kind(c, n, server, virtual, &base)...)
 		known(n, checkKeywords)
 	}
 	return out
@@ -73,9 +76,20 @@ func timing(n, server, virtual *Node) spec.Check {
 		delay = ch.Interval
 	}
 	ch.Timeout = inherited("connect_timeout", n, server, virtual).seconds(10*time.Millisecond, time.Minute, 5*time.Second)
-	ch.Fast = min(max(inherited("delay_before_retry", n, server, virtual).seconds(0, time.Hour, delay), 20*time.Millisecond), ch.Interval)
+	ch.Fast = max(inherited("delay_before_retry", n, server, virtual).seconds(0, time.Hour, delay), 20*time.Millisecond)
+	if ch.Fast > ch.Interval { // not possible in a specification, so more retries cover the same time
+		tolerated := time.Duration(ch.Fall-1) * ch.Fast
+		ch.Fast, ch.Fall = ch.Interval, 1+int((tolerated+ch.Interval-1)/ch.Interval)
+	}
+	if ch.Fall > maxFall {
+		n.approximate("a server is down after %d failures at intervals of %s, which is sooner than with keepalived", maxFall, ch.Fast)
+		ch.Fall = maxFall
+	}
 	return ch
 }
+
+// maxFall is the limit of fall in a specification.
+const maxFall = 100
 
 // target reads the source and destination of a check.
 func target(n, server *Node, d *spec.RealServer, ch *spec.Check) {
@@ -107,8 +121,12 @@ func (c *converter) ping(_, _, _ *Node, ch *spec.Check) []spec.Check {
 	return []spec.Check{*ch}
 }
 
-func (c *converter) smtp(n, server, _ *Node, ch *spec.Check) []spec.Check {
+func (c *converter) smtp(n, server, virtual *Node, ch *spec.Check) []spec.Check {
 	ch.Kind, ch.Helo = checks.SMTP, "smtpchecker.keepalived.org"
+	if n.find("connect_timeout") == nil { // unlike other checks, it only inherits from the lines above it
+		above := slices.DeleteFunc(slices.Concat(virtual.Block, server.Block), func(b *Node) bool { return b.order > n.order })
+		ch.Timeout = (&Node{Block: above}).find("connect_timeout").seconds(10*time.Millisecond, time.Minute, 5*time.Second)
+	}
 	if h := n.get("helo_name"); h != nil {
 		ch.Helo = h.arg(0)
 	}

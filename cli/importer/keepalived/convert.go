@@ -1,14 +1,13 @@
 package keepalived
 
 import (
-	"os/user"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cli/importer"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -16,57 +15,53 @@ import (
 type Options struct {
 	// ID is the configuration id for lines that start with @, like keepalived's option -i.
 	ID string
+	// Installed returns the version of keepalived. It is only called for lines that versions read differently, and may be nil.
+	Installed func() Version
 }
 
-// hasUser reports whether a user exists on this host. Scripts run as keepalived_script if it does. Tests replace it.
-var hasUser = func(name string) bool {
-	_, err := user.Lookup(name)
-	return err == nil
-}
-
-// Read reads a configuration including all included files. Syntax errors, such as a block without an end, are returned; directives that a
-// specification cannot represent are in the report.
+// Read reads a configuration including all included files. It only fails for a file that it cannot read, a template, or an endless
+// expansion. Lines that keepalived skips, and directives that a specification cannot represent, are in the report.
 func Read(path string, o Options) (*importer.Result, error) {
-	abs, err := filepath.Abs(path)
-	if err != nil {
-		return nil, err
+	d := dialect{installed: func() Version { return 0 }}
+	if o.Installed != nil {
+		d.installed = sync.OnceValue(o.Installed)
 	}
-	r := reader{id: o.ID, params: map[string]string{"_PWD": filepath.Dir(abs), "_INSTANCE": o.ID}}
+	r := newReader(o.ID, d)
 	if err := r.file(path, importer.Place{}, 0); err != nil {
 		return nil, err
 	}
-	c := converter{options: o, groups: make(map[string]*Node), scripts: make(map[string]*Node)}
-	c.all(append(r.out.end(), r.unread...))
+	root, err := parse(r.out, d)
+	if err != nil {
+		return nil, err
+	}
+	r.hosts.requireNamed(o.ID)
+	noteUnread(root, r.out)
+	c := converter{options: o, dialect: d, groups: map[string]*Node{}, scripts: map[string]*Node{}, keys: map[ipvs.Key]int{},
+		obstacles: map[[3]string]*program.Obstacle{}}
+	c.all(root)
 	return &c.out, nil
 }
 
 // converter translates directives into a specification.
 type converter struct {
 	options   Options
+	dialect   dialect
 	out       importer.Result
-	groups    map[string]*Node // virtual_server_group by name
+	obstacles map[[3]string]*program.Obstacle // by program, wrapped program and user
+	groups    map[string]*Node                // virtual_server_group by name
 	instances []*instance
 	scripts   map[string]*Node  // vrrp_script by name
 	keys      map[ipvs.Key]int  // index of a service in the result
-	user      string            // default user of scripts
+	user      string            // of scripts, unless the file names one
 	iface     string            // default interface of instances
 	parents   map[string]string // the interface below each one that keepalived creates
 	ssl       *Node
 	globals   *Node // the directives of all global_defs
 }
 
-func (c *converter) all(nodes []*Node) {
-	c.keys = make(map[ipvs.Key]int)
-	for _, n := range nodes { // directives that others refer to come first, regardless of their position
-		switch n.Words[0] {
-		case "virtual_server_group":
-			c.groups[n.arg(0)] = n
-		case "vrrp_script":
-			c.scripts[n.arg(0)] = n
-		case "SSL":
-			c.ssl = n
-		}
-	}
+func (c *converter) all(root *Node) {
+	root.skipIf(c.define)
+	nodes := root.Block
 	c.defaults(nodes)
 	c.parents = c.parentInterfaces(nodes)
 	for _, n := range nodes {
@@ -97,30 +92,69 @@ func (c *converter) all(nodes []*Node) {
 	for _, n := range nodes {
 		c.out.Report = n.notes(c.out.Report)
 	}
-	slices.SortStableFunc(c.out.Report, func(a, b importer.Note) int {
+	c.out.Report = inFileOrder(append(c.out.Report, root.remarks...)).Compact()
+}
+
+// define records a block that others refer to by its name, or returns why keepalived does not use it.
+func (c *converter) define(n *Node) (unused string) {
+	byName := c.scripts
+	switch n.Words[0] {
+	case "SSL":
+		if c.ssl != nil {
+			c.ssl.mark(importer.Translated, "a later block replaces it")
+		}
+		c.ssl = n
+		return ""
+	case "virtual_server_group":
+		byName = c.groups
+		if why := validateGroup(n); why != "" {
+			return why
+		}
+	case "vrrp_script":
+		if n.find("script") == nil {
+			return "it has no script, so keepalived ignores it"
+		}
+	default:
+		return ""
+	}
+	if byName[n.arg(0)] != nil {
+		return "an earlier block has this name, so keepalived does not use this one"
+	}
+	byName[n.arg(0)] = n
+	return ""
+}
+
+// inFileOrder sorts notes by their lines, and keeps the order of the files.
+func inFileOrder(report importer.Report) importer.Report {
+	files := map[string]int{}
+	for i := range report {
+		if _, seen := files[report[i].File]; !seen {
+			files[report[i].File] = len(files)
+		}
+	}
+	slices.SortStableFunc(report, func(a, b importer.Note) int {
 		if a.File != b.File {
-			return 0
+			return files[a.File] - files[b.File]
 		}
 		return a.Line - b.Line
 	})
-	c.out.Report = c.out.Report.Compact()
+	return report
 }
 
 // defaults reads the global definitions that other blocks depend on.
 func (c *converter) defaults(nodes []*Node) {
 	c.user, c.iface, c.globals = "root", "eth0", new(Node)
-	if hasUser("keepalived_script") {
-		c.user = "keepalived_script"
+	if hasUser(securityUser) {
+		c.user = securityUser
 	}
 	for _, n := range nodes {
 		if n.Words[0] != "global_defs" {
 			continue
 		}
-		if u := n.get("script_user"); u != nil && u.arg(0) != "" {
-			c.user = u.arg(0)
-			u.checkGroup(c.user, u.arg(1))
+		if u := n.get("script_user"); u != nil {
+			u.checkGroup(u.arg(0), u.arg(1))
 		}
-		if i := n.get("default_interface"); i != nil && i.arg(0) != "" {
+		if i := n.get("default_interface"); i != nil {
 			c.iface = i.arg(0)
 		}
 		known(n, globals)
@@ -181,6 +215,16 @@ func (n *Node) get(keys ...string) *Node {
 	return last
 }
 
+// find is like get for one keyword, and records no outcome.
+func (n *Node) find(key string) (last *Node) {
+	for _, b := range n.Block {
+		if b.Words[0] == key {
+			last = b
+		}
+	}
+	return last
+}
+
 // entries returns the lines of all blocks with a keyword. keepalived adds up such lists, whereas a later value replaces an earlier one.
 func (n *Node) entries(key string) (lines []*Node) {
 	for _, list := range n.Block {
@@ -188,23 +232,20 @@ func (n *Node) entries(key string) (lines []*Node) {
 			continue
 		}
 		list.done()
-		if !list.HasBlock {
-			list.refuse("expected a block with one entry on each line")
-		}
 		lines = append(lines, list.Block...)
 	}
 	return lines
 }
 
-// number reads the first argument, which must be a whole number.
+// number reads the first argument, which the grammar has validated, and limits it to what a specification accepts.
 func (n *Node) number(lo, hi, def int64) int64 {
 	if n == nil {
 		return def
 	}
-	v, err := strconv.ParseInt(n.arg(0), 10, 64)
-	if err != nil || v < lo || v > hi {
-		n.refuse("%q is not a number between %d and %d; assuming %d", n.arg(0), lo, hi, def)
-		return def
+	v, _ := leadingNumber(n.arg(0))
+	if limited := min(max(v, lo), hi); limited != v {
+		n.refuse("%d is used: must be between %d and %d", limited, lo, hi)
+		return limited
 	}
 	return v
 }
@@ -232,7 +273,7 @@ func (n *Node) on() bool {
 	if n == nil {
 		return false
 	}
-	switch strings.ToLower(n.arg(0)) {
+	switch n.arg(0) {
 	case "", "on", "true", "yes":
 		return true
 	}

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -72,6 +73,12 @@ var blocks = []struct{ name, text, keywords string }{
 		"path digest status_code virtualhost regex regex_no_match regex_options regex_min_offset regex_max_offset regex_stack tls_compliant"},
 }
 
+const withBlocks = `notification_email group track_interface track_script track_file track_process track_bfd unicast_peer virtual_routes
+	virtual_rules virtual_ipaddress_excluded authentication real_server TCP_CHECK HTTP_GET SSL_GET SMTP_CHECK DNS_CHECK MISC_CHECK PING_CHECK
+	UDP_CHECK BFD_CHECK FILE_CHECK host url`
+
+func newest() Version { return 20500 }
+
 const ofChecks = `connect_ip connect_port bindto bind_port bind_if connect_timeout fwmark retry delay_before_retry warmup delay_loop alpha log_all_failures`
 
 // check is a service whose only real server has a check with these settings; %s represents another one, unless it is already present.
@@ -87,7 +94,14 @@ func TestEveryDirectiveIsKnown(t *testing.T) {
 	for _, b := range blocks {
 		t.Run(b.name, func(t *testing.T) {
 			for k := range strings.FieldsSeq(b.keywords) {
-				r, err := Read(files(t, "keepalived.conf", fmt.Sprintf(b.text, k+" 1")), Options{})
+				line := k + " 1"
+				if k == "real_server" {
+					line = k + " 10.0.0.12"
+				}
+				if b.name != "top" && slices.Contains(strings.Fields(withBlocks), k) {
+					line += " {\n}"
+				}
+				r, err := Read(files(t, "keepalived.conf", fmt.Sprintf(b.text, line)), Options{Installed: newest})
 				if err != nil {
 					t.Errorf("%s: %v", k, err)
 					continue
@@ -116,6 +130,8 @@ func TestDirectives(t *testing.T) {
 	for _, tc := range []struct{ text, directive, want string }{
 		{tcp, "", "{type: tcp, path: rip, interval: 1m, fast_interval: 1s, timeout: 5s, rise: 1, fall: 2}"},
 		{tcp, "nb_get_retry 3", "rise: 1, fall: 2}"}, // only for HTTP_GET and SSL_GET
+		{tcp, "delay_loop 1\nretry 3\ndelay_before_retry 5", "interval: 1s, fast_interval: 1s, timeout: 5s, rise: 1, fall: 16}"},
+		{tcp, "delay_loop 1\nretry 30\ndelay_before_retry 5", "down after 100 failures"},
 		{tcp, "retry 0", "fall: 1}"},
 		{tcp, "connect_port 8080", "path: rip, port: 8080,"},
 		{tcp, "connect_ip 10.0.0.99", "not translated: connect_ip 10.0.0.99"},
@@ -129,7 +145,7 @@ func TestDirectives(t *testing.T) {
 		{http, "digest 640205b7b0fc66c1ea91c463fac6334d", "not translated: digest"},
 		{ssl, "", `server_name: "", verify: false`},
 		{ssl, "enable_sni", "host: www.example.com, status: [200-299], verify: false"},
-		{ssl, "sni_name example.org", "server_name: example.org"},
+		{ssl, "sni_name example.org", "keepalived has this keyword from 2.4.4"},
 		{check("DNS_CHECK", ""), "", "{type: dns, path: rip, interval: 1m, fast_interval: 1m, timeout: 5s, rise: 1, fall: 4}"},
 		{check("SMTP_CHECK", ""), "host {\nconnect_port 2525\n}", "{type: smtp, path: rip, port: 2525,"},
 		{misc, "misc_path \"/bin/x 'a b' c\"", `timeout: 1m, rise: 1, fall: 1, command: ["/bin/x", "a b", c], user: root}`},
@@ -144,7 +160,7 @@ func TestDirectives(t *testing.T) {
 		{virtual, "weight 7", "{address: 10.0.0.11, weight: 7}\n      - {address: 10.0.0.12, weight: 3}"},
 		{virtual, "persistence_timeout", "persistence: {timeout: 360s}"},
 		{virtual, "persistence_granularity 255.255.255.0", "persistence: {timeout: 360s, netmask: 24}"},
-		{virtual, "lb_algo none", "approximated: lb_algo none: no such scheduler"},
+		{virtual, "lb_algo none", "not translated: lb_algo none"},
 		{virtual, "lb_kind dr", "forwarding: masquerade"},
 		{virtual, "lb_algo rr\nsh-port", "approximated: sh-port"},
 		{vrrp, "", "{name: s, command: [/bin/x, '-a'], every: 1s, fall: 1, rise: 1, user: root}"},

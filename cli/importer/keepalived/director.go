@@ -22,6 +22,7 @@ func (c *converter) assignGroups(nodes []*Node) {
 		}
 	}
 	for _, v := range c.instances {
+		c.readTracked(v)
 		c.pruneInterfaces(v)
 	}
 	together := syncGroups <= 1 && !slices.ContainsFunc(c.instances, func(v *instance) bool {
@@ -46,14 +47,13 @@ func (c *converter) assignGroups(nodes []*Node) {
 	}
 }
 
-// joinSyncGroup links the members of a sync group to it, and gives them its trackers.
+// joinSyncGroup links the members of a sync group to it.
 func (c *converter) joinSyncGroup(n *Node) {
-	tracked := append(c.trackedScripts(n), c.trackedInterfaces(n)...)
 	for _, list := range n.Block {
 		for _, v := range c.instances {
-			if list.Words[0] == "group" && slices.ContainsFunc(list.Block,
+			if list.Words[0] == "group" && v.sync == nil && slices.ContainsFunc(list.Block,
 				func(member *Node) bool { return slices.Contains(member.Words, v.name) }) {
-				v.sync, v.tracked = n, append(v.tracked, tracked...)
+				v.sync = n
 			}
 		}
 	}

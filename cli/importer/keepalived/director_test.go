@@ -18,15 +18,19 @@ func directorFile(t *testing.T, text string) (*spec.File, string) {
 		t.Fatal(err)
 	}
 	doc, _ := r.Document("keepalived.conf")
-	_, settings, _ := strings.Cut(string(doc), "director.yaml:\n#\n")
-	settings, _, _ = strings.Cut(strings.ReplaceAll("\n"+settings, "\n#   ", "\n"), "\n#")
-	settings, _, _ = strings.Cut(settings, "\n\n")
-	settings = strings.Replace(strings.Replace(settings, "ADDRESS", "10.0.0.5", 1), "ADDRESS", "10.0.0.6", 1)
-	f, err := spec.Parse("director.yaml", []byte(settings+"\n"+string(doc)))
+	f, err := parseWithSettings(doc)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, doc)
 	}
 	return f, string(doc)
+}
+
+func parseWithSettings(doc []byte) (*spec.File, error) {
+	_, settings, _ := strings.Cut(string(doc), "director.yaml:\n#\n")
+	settings, _, _ = strings.Cut(strings.ReplaceAll("\n"+settings, "\n#   ", "\n"), "\n#")
+	settings, _, _ = strings.Cut(settings, "\n\n")
+	settings = strings.Replace(strings.Replace(settings, "ADDRESS", "10.0.0.5", 1), "ADDRESS", "10.0.0.6", 1)
+	return spec.Parse("director.yaml", []byte(settings+"\n"+string(doc)))
 }
 
 func vrrpInstance(name string, id int, more string) string {

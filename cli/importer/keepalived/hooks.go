@@ -82,20 +82,20 @@ func (c *converter) notifyScript(n *Node) (command []string, user string) {
 	if n == nil {
 		return nil, ""
 	}
-	words := quotedWords(n.text, false)
-	command = n.forComment(n.commandOf(words[:min(len(words), 2)]))
+	command, after := c.command(n)
+	user = c.defaultUser(n)
+	if len(after) > 0 {
+		user = after[0]
+		if !hasUser(user) {
+			n.approximate("keepalived reads the word after the script as a user, and this host has no such user: quote the arguments")
+		} else if len(after) > 1 {
+			n.checkGroup(user, after[1])
+		}
+	}
 	if command != nil && startsInBackground(command[0]) {
 		n.approximate("its background processes are killed when it exits; start them with systemctl or systemd-run")
 	}
-	if len(words) < 3 {
-		return command, c.user
-	}
-	if !hasUser(words[2]) {
-		n.approximate("keepalived reads the word after the script as a user, and this host has no such user; quote the arguments")
-	} else if len(words) > 3 {
-		n.checkGroup(words[2], words[3])
-	}
-	return command, words[2]
+	return n.forComment(c.runnable(n, command, user)), user
 }
 
 var background = regexp.MustCompile(`(?m)^[^#\n]*(\bnohup\b|[^&]&[ \t]*$)`)

@@ -10,13 +10,11 @@ import (
 
 // parentInterfaces maps the interfaces of use_vmac and use_ipvlan, which do not exist without keepalived, to their parent interfaces.
 func (c *converter) parentInterfaces(nodes []*Node) map[string]string {
-	value := func(block *Node, key string) (last string) { // unlike get, it records no outcome
-		for _, n := range block.Block {
-			if n.Words[0] == key {
-				last = n.arg(0)
-			}
+	value := func(block *Node, key string) string {
+		if n := block.find(key); n != nil {
+			return n.arg(0)
 		}
-		return last
+		return ""
 	}
 	parents, prefix := map[string]string{}, cmp.Or(value(c.globals, "vmac_prefix"), "vrrp")
 	for _, n := range nodes {
@@ -29,17 +27,6 @@ func (c *converter) parentInterfaces(nodes []*Node) map[string]string {
 		}
 	}
 	return parents
-}
-
-// trackedInterfaces reads the track_interface blocks of an instance or a sync group.
-func (c *converter) trackedInterfaces(parent *Node) (out []tracked) {
-	for _, line := range parent.entries("track_interface") {
-		line.done()
-		t := tracked{iface: cmp.Or(c.parents[line.Words[0]], line.Words[0])}
-		t.readWeight(line)
-		out = append(out, t)
-	}
-	return out
 }
 
 // pruneInterfaces removes the trackers for the interfaces of an instance's VIPs and of its sync group's, which directors always track.

@@ -53,7 +53,7 @@ func merged(tables ...map[string]handling) map[string]handling {
 // top contains blocks that are not part of a specification, or only if others refer to them.
 var top = merged(map[string]handling{
 	"virtual_server_group":     missing("no virtual_server uses it"),
-	"vrrp_script":              missing("no vrrp_instance tracks it"),
+	"vrrp_script":              missing("keepalived does not run it, as no vrrp_instance tracks it"),
 	"SSL":                      missing("no SSL_GET uses it"),
 	"bfd_instance":             missing("directors detect each other's failures by heartbeats"),
 	"interface_up_down_delays": missing("a director is ineligible as soon as the interface of a VIP loses its carrier"),
@@ -84,7 +84,6 @@ var globals = merged(map[string]handling{
 	"script_user":                  exact("each check and tracker has the user"),
 	"default_interface":            exact("each VIP has the interface"),
 	"enable_script_security":       similar("programs run as the user that each check and tracker names"),
-	"vrrp_startup_delay":           missing("a director takes part in the election as soon as it runs"),
 	"dynamic_interfaces":           exact("a VIP is added as soon as its interface exists"),
 	"rs_init_notifies":             missing(healthEvents),
 	"disable_local_igmp":           missing("the kernel's connection synchronisation joins its multicast group"),
@@ -126,8 +125,8 @@ var globals = merged(map[string]handling{
 		"notify_fifo_script",
 		"vrrp_notify_fifo", "vrrp_notify_fifo_script", "lvs_notify_fifo", "lvs_notify_fifo_script", "fifo_write_vrrp_states_on_reload"),
 	forAll(missing("a file is read when it changes, and on systemctl reload"), "reload_time_file"),
+	forAll(missing("a director takes part in the election as soon as it runs"), "vrrp_startup_delay", "vrrp_delay_after_boot"),
 	forAll(exact(noMAC), "vmac_prefix", "vmac_addr_prefix"),
-	forAll(missing(inNamespace), "net_namespace"),
 )
 
 var notifyScripts = merged(
@@ -150,6 +149,7 @@ var vrrpKeywords = merged(map[string]handling{
 	"advert_int":                exact("cluster: lease"),
 	"virtual_router_id":         exact("cluster: label and key distinguish clusters"),
 	"authentication":            similar("cluster: key_file encrypts the messages of directors"),
+	"auth_hmac":                 similar("cluster: key_file encrypts the messages of directors"),
 	"unicast_peer":              exact("cluster: voters lists the peers"),
 	"lvs_sync_daemon_interface": exact("cluster: sync"),
 	"dont_track_primary":        missing("a director whose VIP is on an interface without carrier is never active"),
@@ -172,21 +172,24 @@ var vrrpKeywords = merged(map[string]handling{
 	notifyScripts,
 )
 
+var defaultsOfChecks = forAll(exact("no check uses it"), "delay_loop", "connect_timeout", "delay_before_retry", "retry")
+
 var virtualKeywords = merged(map[string]handling{
 	"ha_suspend":  similar("standby directors check the servers, too"),
 	"alpha":       missing(upUntilFailed),
 	"omega":       missing(healthEvents),
 	"smtp_alert":  exact(sendsMail),
 	"warmup":      exact("the first checks are spread in time"),
-	"nat_mask":    exact("keepalived ignores it"),
+	"nat_mask":    similar("keepalived has no such keyword any longer, and ignores it"),
 	"hashed":      exact("the kernel's table is always hashed"),
 	"snmp_name":   exact("the name of the service"),
 	"virtualhost": exact("it is for checks of type http and https"),
 },
 	forAll(missing(healthEvents), "quorum_up", "quorum_down"),
+	defaultsOfChecks,
 )
 
-var serverKeywords = merged(forAll(missing(healthEvents), "notify_up"), map[string]handling{
+var serverKeywords = merged(forAll(missing(healthEvents), "notify_up"), defaultsOfChecks, map[string]handling{
 	"notify_down": missing(healthEvents + "; if the script stops keepalived to move the address, use a tracker instead"),
 	"alpha":       virtualKeywords["alpha"],
 	"smtp_alert":  virtualKeywords["smtp_alert"],
@@ -199,7 +202,7 @@ var checkKeywords = map[string]handling{
 	"alpha":            virtualKeywords["alpha"],
 	"warmup":           virtualKeywords["warmup"],
 	"log_all_failures": exact("drover checks shows the reason of the last failure"),
-	"nb_get_retry":     exact("keepalived ignores it here"),
+	"nb_get_retry":     similar("keepalived only has it in HTTP_GET and SSL_GET, and ignores it here: retry sets the number"),
 	"bind_port":        missing("the kernel chooses the source port"),
 	"bind_if":          missing("the kernel chooses the interface"),
 	"http_protocol":    exact("requests are HTTP/1.1 with Connection: close"),

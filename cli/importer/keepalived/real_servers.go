@@ -1,10 +1,8 @@
 package keepalived
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cli/importer"
@@ -14,7 +12,7 @@ import (
 
 // servers reads the real servers of a virtual server, how they are checked, and what happens when they fail. It returns the
 // directives of those that the service has.
-func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) (nodes []*Node) {
+func (c *converter) servers(n *Node, s *spec.Service, members membership) (nodes []*Node) {
 	s.Health = spec.Health{OnFail: spec.Remove, Panic: 100}
 	s.Health.Quorum = uint32(n.get("quorum").number(1, 1<<31, spec.DefaultQuorum))
 	s.Health.Hysteresis = uint32(n.get("hysteresis").number(0, 1<<31, 0))
@@ -29,11 +27,7 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 		if r.Words[0] != "real_server" {
 			continue
 		}
-		d, err := server(r, s, method(r, forward, "lvs_method"), weight)
-		if err != nil {
-			r.refuse("%v", err)
-			continue
-		}
+		d := server(r, s, members.method(r), weight)
 		if seen[d.DestKey] {
 			r.refuse("the virtual server has %s already", d.DestKey)
 			continue
@@ -59,7 +53,7 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 		}
 	}
 	attainable(n, s)
-	sorry(n, s, forward)
+	sorry(n, s, members)
 	s.Checks = common(checks, nodes)
 	portless(n, s)
 	if len(s.Checks) == 0 {
@@ -91,20 +85,17 @@ func portless(n *Node, s *spec.Service) {
 	}
 }
 
-func server(n *Node, s *spec.Service, via ipvs.Destination, weight int64) (d spec.RealServer, err error) {
-	d.Destination = via
-	if d.Addr, err = host(n.arg(0)); err != nil {
-		return d, fmt.Errorf("%q is not an address", n.arg(0))
-	}
+// writtenEndpoint returns the address and the port of a server, which the grammar has validated. The port defaults to the service's.
+func writtenEndpoint(n *Node, s *spec.Service) ipvs.DestKey {
+	a, _ := host(n.arg(0))
+	port, _ := leadingNumber(n.arg(1))
+	return ipvs.DestKey{Addr: a, Port: cmp.Or(uint16(port), s.Port)}
+}
+
+func server(n *Node, s *spec.Service, via ipvs.Destination, weight int64) (d spec.RealServer) {
 	n.done()
-	d.Port = s.Port
-	if p := n.arg(1); strings.Trim(p, "0") != "" {
-		port, err := strconv.ParseUint(p, 10, 16)
-		if err != nil {
-			return d, fmt.Errorf("%q is not a port", p)
-		}
-		d.Port = uint16(port)
-	}
+	d.Destination = via
+	d.DestKey = writtenEndpoint(n, s)
 	if port := importer.ServerPort(d.Port, s, d.Forward); port != d.Port {
 		if s.FWMark == 0 {
 			n.approximate("the port has no effect: packets keep the port of the virtual server")
@@ -125,32 +116,25 @@ func server(n *Node, s *spec.Service, via ipvs.Destination, weight int64) (d spe
 	if name := n.get("snmp_name"); name != nil {
 		d.Name = name.arg(0)
 	}
-	return d, nil
+	return d
 }
 
-func sorry(n *Node, s *spec.Service, forward ipvs.Destination) {
+func sorry(n *Node, s *spec.Service, members membership) {
 	line := n.get("sorry_server")
-	via := method(n, forward, "sorry_server_lvs_method")
+	via := members.method(line)
 	if i := n.get("sorry_server_inhibit"); i != nil {
 		i.refuse("the sorry server is removed while the quorum is met")
 	}
 	if line == nil {
 		return
 	}
-	a, err := host(line.arg(0))
-	port, portErr := strconv.ParseUint("0"+line.arg(1), 10, 16)
-	if err != nil || portErr != nil {
-		line.refuse("not an address with a port")
-		return
-	}
-	if port == 0 {
-		port = uint64(s.Port)
-	}
-	via.DestKey, via.Weight = ipvs.DestKey{Addr: a, Port: importer.ServerPort(uint16(port), s, via.Forward)}, 1
+	written := writtenEndpoint(line, s)
+	a, port := written.Addr, written.Port
+	via.DestKey, via.Weight = ipvs.DestKey{Addr: a, Port: importer.ServerPort(port, s, via.Forward)}, 1
 	if a.IsLoopback() { // the kernel passes packets to local addresses on unchanged, whatever the method
 		via = ipvs.Destination{DestKey: ipvs.DestKey{Addr: a, Port: s.Port}, Weight: 1, Forward: ipvs.DirectRoute}
 	}
-	if uint16(port) != via.Port && s.FWMark == 0 {
+	if port != via.Port && s.FWMark == 0 {
 		line.approximate("the port has no effect: packets keep the port of the virtual server")
 	}
 	s.Health.Sorry = via

@@ -1,68 +1,53 @@
 package keepalived
 
 import (
-	"regexp"
-	"slices"
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/internal/conf/checks"
+	"github.com/drover-lb/drover/internal/host/program"
 )
 
-// shellOnly lists words that only a shell understands. keepalived looks for a program of that name, finds none, and disables the script.
-var shellOnly = []string{"[[", "if", "for", "while", "until", "case", "!", ":", ".", "source", "exit", "cd", "(", "{"}
+// The functions that examine this host. Tests of other subjects replace them.
+var (
+	findObstacle = program.FindObstacle
+	hasUser      = func(name string) bool {
+		_, err := user.Lookup(name)
+		return err == nil
+	}
+)
 
-// command returns a program with its arguments, nil if keepalived disables it.
-func (n *Node) command() []string { return n.commandOf(quotedWords(n.text, false)) }
+// securityUser runs scripts by default if it exists, or if enable_script_security is set.
+const securityUser = "keepalived_script"
 
-// commandOf is command for the words of the line.
-func (n *Node) commandOf(list []string) []string {
-	if len(list) < 2 {
-		n.refuse("the program is missing")
-		return nil
+// defaultUser returns the user of a script that names none. Only the global definitions above the script count.
+func (c *converter) defaultUser(script *Node) string {
+	named, fallback := "", c.user
+	for _, n := range c.globals.Block {
+		switch {
+		case n.order > script.order:
+		case n.Words[0] == "script_user":
+			named = n.arg(0)
+		case n.Words[0] == "enable_script_security":
+			fallback = securityUser
+		}
 	}
-	argv := quotedWords(list[1], true)
-	if len(argv) == 0 {
-		n.refuse("the program is missing")
-		return nil
-	}
-	if len(list) > 2 {
-		n.approximate("keepalived 2 runs %s without the arguments, as they are not within its quotes", argv[0])
-		argv = append(argv, list[2:]...)
-	}
-	if !utf8.ValidString(strings.Join(argv, " ")) {
-		n.refuse("the command has bytes that are not UTF-8, which YAML cannot express: call it from a script")
-		return nil
-	}
-	unquoted := quotedPart.ReplaceAllString(list[1], "")
-	switch {
-	case strings.HasPrefix(argv[0], "<"): // whether a file can be opened
-		return []string{"/bin/sh", "-c", strings.Join(argv, " ")}
-	case slices.Contains(shellOnly, argv[0]):
-		n.refuse("%s is not a program, and keepalived disables the script: write [/bin/bash, -c, ...]", argv[0])
-		return nil
-	case strings.ContainsAny(unquoted, "|;<>`") || strings.Contains(unquoted, "&&"):
-		n.approximate("a shell runs it: keepalived 2 passes | > and the like as arguments")
-		return []string{"/bin/sh", "-c", strings.Join(append([]string{list[1]}, list[2:]...), " ")}
-	case !strings.Contains(argv[0], "/"):
-		return append([]string{"/usr/bin/env"}, argv...) // which looks for it in the usual directories, as keepalived does
-	case argv[0][0] != '/':
-		n.refuse("%s is not an absolute path", argv[0])
-		return nil
-	}
-	return argv
+	return cmp.Or(named, fallback)
 }
 
-// quotedPart matches text that a shell takes literally.
-var quotedPart = regexp.MustCompile(`'[^']*'|"[^"]*"`)
-
-// scriptUser returns the user as which a program runs.
+// scriptUser returns the user as which the program of a block runs.
 func (c *converter) scriptUser(n *Node) string {
 	u := n.get("user")
-	if u == nil || u.arg(0) == "" {
-		return c.user
+	if u == nil {
+		return c.defaultUser(n)
 	}
 	u.checkGroup(u.arg(0), u.arg(1))
 	return u.arg(0)
@@ -75,18 +60,77 @@ func (n *Node) checkGroup(user, group string) {
 	}
 }
 
+// checkCommand returns the command of a check or a tracker; nil if it has none.
+func (c *converter) checkCommand(n *Node, user string) []string {
+	argv, after := c.command(n)
+	if len(after) > 0 {
+		n.approximate("keepalived runs it without the words after the program, as they are not within its quotes")
+	}
+	return c.runnable(n, argv, user)
+}
+
+// runnable adapts a command to the program on this host, and reports if it cannot start. Such a command stays, because the import may
+// run on another host than keepalived, and without its check a dead server would get clients.
+func (c *converter) runnable(n *Node, argv []string, user string) []string {
+	if argv == nil {
+		return nil
+	}
+	key := [3]string{argv[0], program.Wrapped(argv), user}
+	obstacle, known := c.obstacles[key]
+	if !known {
+		obstacle = findObstacle(argv, user)
+		c.obstacles[key] = obstacle
+	}
+	if user == "root" && c.globals.find("enable_script_security") != nil {
+		if path := replaceableByOthers(argv[0]); path != "" {
+			n.refuse("with enable_script_security, keepalived does not run it as root, because others can change %s", path)
+			return nil
+		}
+	}
+	switch {
+	case obstacle == nil:
+	case errors.Is(obstacle, program.ErrNoInterpreter):
+		n.approximate("%s has no #! line, so /bin/sh runs it; some builds of keepalived count it as passed without running it", argv[0])
+		argv = append([]string{"/bin/sh"}, argv...)
+	default:
+		n.refuse("it cannot start (%v); keepalived disables such a script, but here it fails: fix or remove it", obstacle)
+	}
+	return withoutNewlines(argv)
+}
+
+// replaceableByOthers returns the file or directory in the path of a program that a user other than root can change; "" if there is none.
+func replaceableByOthers(path string) string {
+	path, err := filepath.EvalSymlinks(path)
+	for ; err == nil && path != "/"; path = filepath.Dir(path) {
+		info, err := os.Stat(path)
+		if err != nil {
+			return ""
+		}
+		owner, writers := info.Sys().(*syscall.Stat_t), fs.FileMode(0o002)
+		if owner.Gid != 0 {
+			writers |= 0o020
+		}
+		sticky := info.IsDir() && info.Mode()&fs.ModeSticky != 0
+		if owner.Uid != 0 || (info.Mode()&writers != 0 && !sticky) {
+			return path
+		}
+	}
+	return ""
+}
+
 func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {
 	path := n.get("misc_path")
 	if path == nil {
 		n.refuse("it has no misc_path, and keepalived ignores it, too")
 		return nil
 	}
-	argv := path.command()
+	user := c.scriptUser(n)
+	argv := c.checkCommand(path, user)
 	if argv == nil {
 		return nil
 	}
 	ch.Kind = checks.ScriptKind
-	ch.Script = checks.Script{Command: strings.Join(argv, "\n"), User: c.scriptUser(n)}
+	ch.Script = checks.Script{Command: strings.Join(argv, "\n"), User: user}
 	ch.Timeout = min(virtual.get("delay_loop").seconds(20*time.Millisecond, time.Hour, time.Minute), time.Minute)
 	if t := n.get("misc_timeout"); t != nil && t.arg(0) != "0" {
 		ch.Timeout = t.seconds(10*time.Millisecond, time.Minute, ch.Timeout)
@@ -95,42 +139,4 @@ func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {
 		ch.Script.Dynamic, ch.Script.Max = true, 253
 	}
 	return []spec.Check{*ch}
-}
-
-// perServer replaces the address and the port of a real server in the arguments of its programs by environment variables, if one check can
-// then serve all real servers.
-func perServer(checks [][]spec.Check, nodes []*Node) {
-	for j := 0; len(checks) > 0 && j < len(checks[0]); j++ {
-		var changed []string
-		same := true
-		for i, l := range checks {
-			if j >= len(l) || l[j].Script.Command == "" {
-				return
-			}
-			same = same && l[j].Script.Command == checks[0][j].Script.Command
-			changed = append(changed, withVariables(l[j].Script.Command, nodes[i].arg(0), nodes[i].arg(1)))
-		}
-		if same || len(slices.Compact(slices.Clone(changed))) > 1 {
-			continue
-		}
-		for i := range checks {
-			checks[i][j].Script.Command = changed[i]
-		}
-	}
-}
-
-// withVariables returns a shell command that reads the address and the port of its real server from the environment.
-func withVariables(command, addr, port string) string {
-	args := strings.Split(command, "\n")
-	whole := regexp.MustCompile(`(^|[^0-9A-Fa-f.:])` + regexp.QuoteMeta(addr) + `($|[^0-9A-Fa-f.])`)
-	for i, arg := range args {
-		if port != "" && arg == port {
-			args[i] = `"$DROVER_PORT"`
-			continue
-		}
-		arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		arg = whole.ReplaceAllString(arg, `$1'"$$DROVER_RIP"'$2`)
-		args[i] = strings.TrimSuffix(strings.TrimPrefix(arg, "''"), "''")
-	}
-	return "/bin/sh\n-c\nexec " + strings.Join(args, " ")
 }

@@ -3,6 +3,7 @@ package keepalived
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,41 +21,106 @@ type tracked struct {
 	reversed bool
 }
 
-// trackedScripts reads the track_script blocks of an instance or a sync group.
-func (c *converter) trackedScripts(parent *Node) (out []tracked) {
-	for _, line := range parent.entries("track_script") {
-		script := c.scripts[line.Words[0]]
-		if script == nil {
-			line.refuse("unknown vrrp_script %s", line.Words[0])
-			continue
-		}
+// trackedEntries returns the lines of track_script or track_interface that keepalived uses. unknown returns why it does not find a name.
+func trackedEntries(parent *Node, keyword string, unknown func(line *Node) string) (out []*Node) {
+	seen := map[string]bool{}
+	for _, line := range parent.entries(keyword) {
 		line.done()
-		t := tracked{script: line.Words[0]}
-		t.readWeight(script.get("weight"))
-		t.readWeight(line)
-		if !slices.Contains(out, t) {
-			out = append(out, t)
+		switch why := unknown(line); {
+		case why != "":
+			line.refuse("%s, so keepalived ignores the line", why)
+		case seen[line.Words[0]]:
+			line.approximate("an earlier line has this name, so keepalived ignores this one")
+		case len(line.Words) > 1 && (line.arg(0) != "weight" || line.arg(1) == ""):
+			line.refuse("expected a name and optionally weight NUMBER, so keepalived ignores the line")
+		default:
+			seen[line.Words[0]] = true
+			out = append(out, line)
 		}
 	}
 	return out
 }
 
-// readWeight reads "weight N [reverse|noreverse]" in a line, if it has that.
-func (t *tracked) readWeight(n *Node) {
-	if n == nil {
+// readTracked reads what an instance and its sync group track. If both have a tracker, the group's weight applies, unless the
+// instance requires it.
+func (c *converter) readTracked(v *instance) {
+	keepsWeights := v.sync == nil || v.sync.find("sync_group_tracking_weight") != nil || v.sync.find("global_tracking") != nil
+	for line, t := range c.trackedIn(v.node) {
+		switch {
+		case t.weight == 0 || (keepsWeights && !v.owner):
+		case !keepsWeights && t.iface != "":
+			line.approximate("keepalived ignores its weight in a sync group without sync_group_tracking_weight")
+			t.weight = 0
+		default:
+			line.refuse("keepalived does not track it: a weight has no effect with priority 255, or in a sync group without " +
+				"sync_group_tracking_weight")
+			continue
+		}
+		v.tracked = append(v.tracked, t)
+	}
+	if v.sync == nil {
 		return
 	}
-	if i := slices.Index(n.Words, "weight"); i >= 0 {
-		weight, err := strconv.Atoi(n.arg(i))
-		if err != nil || weight < -253 || weight > 253 {
-			n.refuse("%q is not a weight between -253 and 253; assuming 0", n.arg(i))
-			weight = 0
+	hasOwner := slices.ContainsFunc(c.instances, func(o *instance) bool { return o.sync == v.sync && o.owner })
+	for line, t := range c.trackedIn(v.sync) {
+		if hasOwner && t.weight != 0 {
+			line.approximate("keepalived ignores its weight, as an instance of the group has priority 255")
+			t.weight = 0
 		}
-		if t.weight = max(weight, -weight); weight != 0 {
-			n.approximate("the VIPs move to a director whose tracker passes, even if the priorities differ by more than the weight")
+		i := slices.IndexFunc(v.tracked, func(o tracked) bool { return o.script == t.script && o.iface == t.iface })
+		if i < 0 {
+			v.tracked = append(v.tracked, t)
+		} else if v.tracked[i].weight != 0 {
+			v.tracked[i] = t
 		}
 	}
-	t.reversed = slices.Contains(n.Words[1:], "reverse") || t.reversed && !slices.Contains(n.Words[1:], "noreverse")
+}
+
+// trackedIn yields the scripts and interfaces that an instance or a sync group tracks, with their lines.
+func (c *converter) trackedIn(parent *Node) iter.Seq2[*Node, tracked] {
+	return func(yield func(*Node, tracked) bool) {
+		scripts := trackedEntries(parent, "track_script", c.unknownScript)
+		interfaces := trackedEntries(parent, "track_interface", func(*Node) string { return "" })
+		for i, line := range slices.Concat(scripts, interfaces) {
+			t := tracked{iface: cmp.Or(c.parents[line.Words[0]], line.Words[0])}
+			if i < len(scripts) {
+				t = tracked{script: line.Words[0]}
+				t.readWeight(c.scripts[t.script].get("weight"))
+			}
+			t.readWeight(line)
+			if !yield(line, t) {
+				return
+			}
+		}
+	}
+}
+
+func (c *converter) unknownScript(line *Node) string {
+	switch script := c.scripts[line.Words[0]]; {
+	case script == nil:
+		return "no usable vrrp_script has this name"
+	case script.order > line.order:
+		return "its vrrp_script only follows later"
+	}
+	return ""
+}
+
+// readWeight reads "weight N [reverse|noreverse]" in a line, if it has that.
+func (t *tracked) readWeight(n *Node) {
+	if n == nil || !slices.Contains(n.Words, "weight") {
+		return
+	}
+	i := slices.Index(n.Words, "weight")
+	weight, _ := leadingNumber(n.arg(i))
+	if weight < -254 || weight > 254 {
+		n.refuse("%q is not a weight between -253 and 253, so keepalived ignores it", n.arg(i))
+	} else {
+		t.weight = int(min(max(weight, -weight), 253))
+	}
+	if weight != 0 {
+		n.approximate("the VIPs move to a director whose tracker passes, even if the priorities differ by more than the weight")
+	}
+	t.reversed = n.arg(i+1) == "reverse" || (t.reversed && n.arg(i+1) != "noreverse")
 }
 
 // trackers returns the lines of cluster: trackers. Each applies to the groups of the instances that track it.
@@ -92,12 +158,8 @@ func (c *converter) trackerKeys(t tracked) string {
 	n := c.scripts[t.script]
 	n.done()
 	n.get("init_fail")
-	script := n.get("script")
-	if script == nil {
-		n.refuse("it has no script")
-		return ""
-	}
-	command := script.forComment(script.command())
+	script, user := n.get("script"), c.scriptUser(n)
+	command := script.forComment(c.checkCommand(script, user))
 	if command == nil {
 		return ""
 	}
@@ -110,7 +172,7 @@ func (c *converter) trackerKeys(t tracked) string {
 	if timeout := n.get("timeout"); timeout != nil || every != time.Second {
 		keys += fmt.Sprintf(", timeout: %s", timeout.seconds(10*time.Millisecond, time.Hour, every))
 	}
-	keys += fmt.Sprintf(", fall: %d, rise: %d, user: %s", fall, rise, quoting.YAML(c.scriptUser(n)))
+	keys += fmt.Sprintf(", fall: %d, rise: %d, user: %s", fall, rise, quoting.YAML(user))
 	keys += t.weightKeys()
 	if importer.SelectsRole(command...) {
 		keys += ", selects_role: true"

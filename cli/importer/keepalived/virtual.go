@@ -1,13 +1,12 @@
 package keepalived
 
 import (
+	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/bits"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
@@ -23,8 +22,9 @@ func (c *converter) virtualServer(n *Node) {
 		c.out.Omit(n.At, title, why)
 	}
 	keys, err := c.serviceKeys(n)
-	if err == nil && firstServer(n) == "" {
-		err = errors.New("it has no real_server, and keepalived ignores it, too")
+	var members membership
+	if err == nil {
+		members, err = readMembership(n, keys)
 	}
 	if err != nil {
 		omit(err.Error())
@@ -33,21 +33,23 @@ func (c *converter) virtualServer(n *Node) {
 	n.done()
 	s := importer.Service{From: n.At, Title: title}
 	c.scheduling(n, &s.Service)
-	forward := method(n, ipvs.Destination{Forward: ipvs.Masq}, "lb_kind", "lvs_method")
-	family := family(n)
+	if slices.ContainsFunc(keys, func(k ipvs.Key) bool { return k.FWMark == 0 && k.Port == 0 }) && s.Flags&ipvs.Persistent == 0 {
+		n.approximate("a virtual server without a port is persistent: %d s", defaultPersistence)
+		s.Flags, s.Timeout = s.Flags|ipvs.Persistent, defaultPersistence
+	}
 	for i := range keys {
 		k := &keys[i]
-		if k.Protocol = protocol(n); k.FWMark != 0 {
-			k.Protocol = 0 // the mark matches packets of any protocol
-			if k.Family == 0 {
-				k.Family = family
-			}
+		if k.FWMark == 0 {
+			k.Protocol = protocol(n)
+		} else {
+			n.get("protocol") // the mark matches packets of any protocol
+			k.Family = cmp.Or(k.Family, members.family)
 		}
 		one := s
 		one.Key = *k
 		settle(n, &one.Service)
 		one.Netmask = granularity(n.get("persistence_granularity"), k.Family)
-		kept := c.servers(n, &one.Service, forward)
+		kept := c.servers(n, &one.Service, members)
 		if name := n.get("snmp_name"); name != nil && len(keys) == 1 {
 			one.Name = name.arg(0)
 		}
@@ -69,9 +71,13 @@ func (c *converter) virtualServer(n *Node) {
 // reports returns the notes of a virtual server, and the notes of each remaining real server.
 func reports(n *Node, kept []*Node) (own importer.Report, servers []importer.Report) {
 	rest := *n
-	rest.Block = slices.DeleteFunc(slices.Clone(n.Block), func(b *Node) bool { return slices.Contains(kept, b) })
-	for _, r := range kept {
-		servers = append(servers, r.notes(nil))
+	rest.Block = nil
+	for _, b := range n.Block { // kept has the same order
+		if len(servers) < len(kept) && b == kept[len(servers)] {
+			servers = append(servers, b.notes(nil))
+		} else {
+			rest.Block = append(rest.Block, b)
+		}
 	}
 	return rest.notes(nil), servers
 }
@@ -86,11 +92,6 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 	first := &c.out.Services[at]
 	n.approximate("%s has %s already: its real servers are added to that service, and its other settings are ignored", first.From, s.Key)
 	for i, d := range s.RealServers {
-		if slices.ContainsFunc(first.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
-			continue
-		}
-		first.Servers = append(first.Servers, make([]importer.Report, len(first.RealServers)-len(first.Servers))...)
-		first.RealServers = append(first.RealServers, d)
 		var notes importer.Report
 		if i < len(s.Servers) {
 			notes = s.Servers[i]
@@ -100,56 +101,26 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 				Why: "its real servers are checked like the others of the service"}
 			notes, c.out.Report = append(notes, lost), append(c.out.Report, lost)
 		}
-		first.Servers = append(first.Servers, notes)
+		if slices.ContainsFunc(first.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
+			continue
+		}
+		first.Servers = append(first.Servers, make([]importer.Report, len(first.RealServers)-len(first.Servers))...)
+		first.RealServers, first.Servers = append(first.RealServers, d), append(first.Servers, notes)
 	}
 	c.out.Omit(n.At, s.Title, fmt.Sprintf("%s has %s already: its real servers are in that service", first.From, s.Key))
 	return true
 }
 
-func firstServer(n *Node) string {
-	for _, b := range n.Block {
-		if b.Words[0] == "real_server" {
-			return b.arg(0)
-		}
-	}
-	return ""
-}
-
-// family returns the address family of a service by firewall mark: the configured one, or the family of the first real server without a
-// tunnel.
-func family(n *Node) ipvs.Family {
-	if f := n.get("ip_family"); f != nil {
-		switch f.arg(0) {
-		case "inet":
-			return ipvs.IPv4
-		case "inet6":
-			return ipvs.IPv6
-		}
-		f.refuse("neither inet nor inet6")
-	}
-	if a, err := host(firstServer(n)); err == nil {
-		return ipvs.FamilyOf(a)
-	}
-	return ipvs.IPv4
-}
-
 // protocol is UDP where none is written, as in keepalived since 1.4.
 func protocol(vs *Node) ipvs.Protocol {
 	n := vs.get("protocol")
-	if n == nil {
-		if vs.arg(0) != "fwmark" {
-			vs.approximate("it has no protocol; assuming UDP, as keepalived does")
-		}
-		return ipvs.UDP
-	}
-	switch strings.ToUpper(n.arg(0)) {
-	case "TCP":
+	switch {
+	case n == nil:
+		vs.approximate("it has no protocol; assuming UDP, as keepalived does")
+	case n.arg(0) == "TCP":
 		return ipvs.TCP
-	case "SCTP":
+	case n.arg(0) == "SCTP":
 		return ipvs.SCTP
-	case "UDP":
-	default:
-		n.refuse("%q is not TCP, UDP or SCTP; assuming UDP", n.arg(0))
 	}
 	return ipvs.UDP
 }
@@ -162,10 +133,6 @@ func settle(n *Node, s *spec.Service) {
 	if s.Flags&ipvs.OnePacket != 0 && s.Protocol != ipvs.UDP {
 		n.get("ops").approximate("it is for UDP only, and has no effect here")
 		s.Flags &^= ipvs.OnePacket
-	}
-	if s.Port == 0 && s.Flags&ipvs.Persistent == 0 {
-		n.approximate("a virtual server without a port is persistent: %d s", defaultPersistence)
-		s.Flags, s.Timeout = s.Flags|ipvs.Persistent, defaultPersistence
 	}
 }
 
@@ -192,18 +159,13 @@ const defaultPersistence = 360
 // scheduling reads the scheduler and the persistence. As in keepalived, the order matters: flags apply to the scheduler above them, and
 // an invalid value leaves the previous one in place.
 func (c *converter) scheduling(n *Node, s *spec.Service) {
-	s.Scheduler = "wlc"
 	for _, b := range n.Block {
 		switch key := b.Words[0]; key {
 		case "lb_algo", "lvs_sched":
-			if !slices.Contains(spec.Schedulers, b.arg(0)) {
-				b.approximate("no such scheduler: keepalived ignores the line, and %s is used", s.Scheduler)
-				continue
-			}
 			s.Scheduler = b.arg(0)
 		case "flag-1", "flag-2", "flag-3", "sh-port", "sh-fallback", "mh-port", "mh-fallback":
 			if of, _, _ := strings.Cut(key, "-"); of != "flag" && of != s.Scheduler {
-				b.approximate("it is for the scheduler %s, and has no effect on %s", of, s.Scheduler)
+				b.approximate("it only has an effect after lb_algo %s", of)
 				continue
 			}
 			f, _ := spec.SchedulerFlag(key)
@@ -214,9 +176,9 @@ func (c *converter) scheduling(n *Node, s *spec.Service) {
 			if b.arg(0) == "" {
 				s.Timeout = defaultPersistence
 			} else if strings.Trim(b.arg(0), "0") == "" {
-				b.mark(importer.Translated, "0 is not a valid value, and has no effect")
-			} else if t := b.number(1, 31*24*3600, 0); t > 0 {
-				s.Timeout = uint32(t)
+				b.approximate("keepalived ignores the line, as 0 is not a valid value: remove it")
+			} else {
+				s.Timeout = uint32(b.number(1, 31*24*3600, 0))
 			}
 		case "persistence_granularity":
 			if s.Timeout == 0 {
@@ -229,6 +191,7 @@ func (c *converter) scheduling(n *Node, s *spec.Service) {
 		}
 		b.done()
 	}
+	s.Scheduler = cmp.Or(s.Scheduler, "wlc")
 	if s.Timeout > 0 {
 		s.Flags |= ipvs.Persistent
 	}
@@ -252,67 +215,4 @@ func granularity(n *Node, family ipvs.Family) uint8 {
 		return 32
 	}
 	return uint8(ones)
-}
-
-// method reads the last valid forwarding method of a block: "NAT", "DR" or "TUN [type {ipip|gue port NUM|gre} [nocsum|csum|remcsum]]".
-func method(block *Node, def ipvs.Destination, keys ...string) ipvs.Destination {
-	for _, n := range block.Block {
-		if !slices.Contains(keys, n.Words[0]) {
-			continue
-		}
-		n.done()
-		forward, ok := map[string]ipvs.Forward{"NAT": ipvs.Masq, "DR": ipvs.DirectRoute, "TUN": ipvs.Tunnel}[n.arg(0)]
-		if !ok {
-			n.approximate("not NAT, DR or TUN: keepalived ignores the line")
-			continue
-		}
-		d, err := tunnel(n.Words[2:])
-		if err != nil {
-			n.approximate("%v: keepalived ignores the line", err)
-			continue
-		}
-		d.Forward = forward
-		def = d
-	}
-	return def
-}
-
-func tunnel(words []string) (d ipvs.Destination, err error) {
-	for i := 0; i < len(words); i++ {
-		value := ""
-		if i+1 < len(words) {
-			value = words[i+1]
-		}
-		switch words[i] {
-		case "type":
-			t, ok := map[string]ipvs.TunnelType{"ipip": ipvs.TunnelIPIP, "gue": ipvs.TunnelGUE, "gre": ipvs.TunnelGRE}[value]
-			if !ok {
-				return d, fmt.Errorf("%q is not ipip, gue or gre", value)
-			}
-			d.TunnelType = t
-			i++
-		case "port":
-			port, err := strconv.ParseUint(value, 10, 16)
-			if err != nil || port == 0 {
-				return d, fmt.Errorf("%q is not a port", value)
-			}
-			d.TunnelPort = uint16(port)
-			i++
-		case "nocsum":
-			d.TunnelFlags = 0
-		case "csum":
-			d.TunnelFlags = ipvs.TunnelChecksum
-		case "remcsum":
-			d.TunnelFlags = ipvs.TunnelRemoteChecksum
-		default:
-			return d, fmt.Errorf("%q is not a tunnel option", words[i])
-		}
-	}
-	switch {
-	case (d.TunnelType == ipvs.TunnelGUE) != (d.TunnelPort != 0):
-		return d, errors.New("a tunnel of type gue needs a port, and other types have none")
-	case d.TunnelType == ipvs.TunnelIPIP && d.TunnelFlags != 0, d.TunnelType == ipvs.TunnelGRE && d.TunnelFlags == ipvs.TunnelRemoteChecksum:
-		return d, errors.New("a tunnel of this type has no such checksum")
-	}
-	return d, nil
 }

@@ -2,7 +2,6 @@ package keepalived
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,9 @@ type instance struct {
 	node       *Node
 	name       string
 	iface      string
+	network    string // its interface and address family
 	priority   int64
+	owner      bool // its priority is 255
 	preempt    string
 	tracked    []tracked
 	sync       *Node // its vrrp_sync_group, or nil
@@ -29,15 +30,16 @@ func (c *converter) vrrp(n *Node) {
 	if i := n.get("interface"); i != nil {
 		v.iface = i.arg(0)
 	}
-	if v.priority = n.get("priority").number(1, 255, 100); v.priority == 255 {
-		n.get("priority").approximate("the highest priority of a director is 254")
-		v.priority = 254
+	v.priority = n.get("priority").number(1, 255, 100)
+	if v.priority == 255 || (n.find("priority") == nil && isMaster(n)) {
+		cmp.Or(n.get("priority"), n.get("state")).approximate("keepalived has priority 255, but the highest one of a director is 254")
+		v.priority, v.owner = 254, true
 	}
 	v.preempt = preempt(n)
+	v.network = v.iface + " " + skipInvalidAddresses(n).String()
 	for _, line := range append(n.entries("virtual_ipaddress"), n.entries("virtual_ipaddress_excluded")...) {
 		c.vip(v, line)
 	}
-	v.tracked = append(c.trackedScripts(n), c.trackedInterfaces(n)...)
 	for _, key := range []string{"use_vmac", "use_vmac_addr", "use_ipvlan"} {
 		if mac := n.get(key); mac != nil {
 			mac.refuse(noMAC)
@@ -48,7 +50,28 @@ func (c *converter) vrrp(n *Node) {
 		strict.refuse("it implies no_accept, but " + acceptsAll)
 	}
 	v.end = len(c.out.VIPs)
+	if why := c.startProblem(v); why != "" {
+		n.approximate("keepalived does not start with this instance, as it has %s", why)
+	}
 	c.instances = append(c.instances, v)
+}
+
+// startProblem returns what makes keepalived reject an instance, and with it the whole file; "" if nothing does.
+func (c *converter) startProblem(v *instance) string {
+	id, unicast := v.node.find("virtual_router_id"), v.node.find("unicast_peer") != nil
+	sameID := func(o *instance) bool {
+		other := o.node.find("virtual_router_id")
+		return other != nil && other.arg(0) == id.arg(0) && o.network == v.network
+	}
+	switch {
+	case id == nil:
+		return "no virtual_router_id"
+	case v.node.find("interface") == nil && (!unicast || v.node.find("unicast_src_ip") == nil):
+		return "no interface"
+	case !unicast && slices.ContainsFunc(c.instances, sameID):
+		return "the virtual_router_id of an earlier one"
+	}
+	return ""
 }
 
 // acceptsStrictly reports whether accept applies to an instance in strict mode. That needs version 3 of VRRP, which IPv6 implies.
@@ -57,15 +80,19 @@ func (c *converter) acceptsStrictly(n *Node) bool {
 	return n.get("accept") != nil && (version != nil && version.arg(0) == "3" || len(vips) > 0 && strings.Contains(vips[0].Words[0], ":"))
 }
 
+// isMaster reports whether an instance starts as MASTER, which a later line does not undo.
+func isMaster(n *Node) bool {
+	return slices.ContainsFunc(n.Block, func(b *Node) bool { return b.Words[0] == "state" && b.arg(0) == "MASTER" })
+}
+
 // preempt returns the value of preempt: for directors, "" for the default. keepalived preempts unless a backup has nopreempt.
 func preempt(n *Node) string {
-	master := false
-	if s := n.get("state"); s != nil {
-		master = s.arg(0) == "MASTER"
+	n.get("state")
+	no, delay := n.get("nopreempt", "preempt"), n.get("preempt_delay")
+	if no != nil && no.Words[0] == "preempt" {
+		no = nil
 	}
-	no, delay := n.get("nopreempt"), n.get("preempt_delay")
-	n.get("preempt")
-	if master {
+	if isMaster(n) {
 		for _, line := range []*Node{no, delay} {
 			if line != nil {
 				line.approximate("it has no effect with state MASTER")
@@ -84,17 +111,9 @@ func preempt(n *Node) string {
 
 // vip reads a line such as "192.0.2.10/24 dev eth1 label eth1:0".
 func (c *converter) vip(v *instance, n *Node) {
-	text := n.Words[0]
-	a, err := netip.ParsePrefix(text)
-	if err != nil {
-		var addr netip.Addr
-		if addr, err = netip.ParseAddr(text); err == nil {
-			a = netip.PrefixFrom(addr, addr.BitLen())
-		}
-	}
-	if err != nil {
-		n.refuse("not an address: expected one such as 192.0.2.10/24; replace a placeholder by the VIP")
-		return
+	a, exact := vipPrefix(n.Words[0])
+	if !exact {
+		n.approximate("keepalived reads it as %s", a)
 	}
 	n.done()
 	vip := spec.VIP{Prefix: a, Interface: v.iface, Group: spec.DefaultGroup}
@@ -120,13 +139,15 @@ func (c *converter) vip(v *instance, n *Node) {
 				n.refuse("VIPs have preferred_lft 0, so that the host does not connect from them")
 			}
 			i++
-		case "no_track", "no-track":
+		case "no_track":
 			n.refuse("a director always tracks the interface of a VIP")
 		case "use_vmac":
 			n.refuse(noMAC)
 			c.out.VirtualMAC = true
-		default:
+		case "home", "-nodad", "mngtmpaddr", "autojoin":
 			n.approximate("%s is not set", w)
+		default:
+			n.refuse("keepalived takes %s as an unknown option, and ignores it: each VIP needs its own line", w)
 		}
 	}
 	if i := slices.IndexFunc(c.out.VIPs, func(o importer.VIP) bool { return o.Prefix.Addr() == a.Addr() }); i >= 0 {

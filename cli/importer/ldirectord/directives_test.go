@@ -83,7 +83,7 @@ func TestServesWhatLdirectordServes(t *testing.T) {
 		" checktype=off\n fallback=10.0.0.99:80 gate\n":  "- {address: 10.0.0.11, weight: 0}\n      - 10.0.0.99\n",
 		" checktype=off\n fallback=10.0.0.11:80 gate\n":  "real_servers:\n      - 10.0.0.11\n",
 		" receive=\"^OK [$] \\$1$\"\n":                   `body: "^OK [$] \\$1\\n?$"`,
-		" service=simpletcp\n request=\"say hunter2\"\n": "",
+		" service=simpletcp\n request=\"GET hunter2\"\n": "",
 	} {
 		r, doc := imported(t, service+lines)
 		if !strings.Contains(doc, want) {
