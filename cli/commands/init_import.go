@@ -48,6 +48,8 @@ func (f *initForm) importedServers() (err error) {
 	switch {
 	case isNone(list):
 		list = nil
+	case slices.Equal(list, []string{"all"}) && len(f.out.Import.Pools()) > 0:
+		return fmt.Errorf("--servers all: the file does not name the members of pool %s: list their addresses", f.out.Import.Pools()[0])
 	case slices.Equal(list, []string{"all"}):
 		list = known
 	}
@@ -55,10 +57,15 @@ func (f *initForm) importedServers() (err error) {
 	if err != nil {
 		return fmt.Errorf("--servers: %w", err)
 	}
+	isUnlisted := func(n initfiles.Node) bool { return !slices.Contains(known, n.Address.String()) }
 	for _, n := range f.out.Servers {
-		if !slices.Contains(known, n.Address.String()) {
+		if isUnlisted(n) && len(f.out.Import.Pools()) == 0 {
 			return fmt.Errorf("--servers: the import has no real server %s; for a host that only votes, use --witness", n.Address)
 		}
+	}
+	if pools := f.out.Import.Pools(); len(pools) > 1 && slices.ContainsFunc(f.out.Servers, isUnlisted) {
+		return fmt.Errorf("--servers: the file has the pools %s: remove --servers, and add the members of each with drover init --add --pool",
+			strings.Join(pools, ", "))
 	}
 	if !f.c.IsSet("mode") && !f.c.IsSet("witness") {
 		f.out.Priority = f.out.NeedsWitness()
@@ -87,6 +94,9 @@ func adoptionCommands(c *initfiles.Cluster) (out []string) {
 	return out
 }
 
+// proveTakeover is the step before the old load balancer stops.
+const proveTakeover = "drover plan --takeover -f /etc/drover/site.yaml"
+
 // explainTakeover lists the commands that replace a running keepalived, and those that restore it.
 func explainTakeover(w io.Writer, dir string, c *initfiles.Cluster, hosts []initfiles.Host) {
 	var b strings.Builder
@@ -109,6 +119,8 @@ func explainTakeover(w io.Writer, dir string, c *initfiles.Cluster, hosts []init
 	for _, h := range hosts {
 		b.WriteString(copyCommand(h, allFiles(dir, h)) + "\n")
 	}
+	step("Prove on each director that it would serve the same. This runs the checks and trackers, and changes nothing.", c.Directors,
+		proveTakeover)
 	voters := c.Voters()[len(c.Directors):]
 	others := slices.DeleteFunc(slices.Clone(c.Servers), func(n initfiles.Node) bool { return slices.Contains(voters, n) })
 	step("Start the agent that votes.", voters, "systemctl enable --now drover-realserver")

@@ -281,3 +281,20 @@ func TestInitReportsImportOfRelease06WithoutNotes(t *testing.T) {
 		t.Errorf("exit status %d; want the advice to import again in\n%s", status, text)
 	}
 }
+
+func TestInitFromAFileWithAPool(t *testing.T) {
+	const (
+		site    = "vips: [10.0.0.100/24]\nservices:\n  - {name: web, address: 10.0.0.100, port: 80, pool: web}\n"
+		options = "--interface eth0 --directors 10.0.0.5,10.0.0.6 --servers "
+	)
+	if status, text := initFromText(t, site, options+"10.0.0.11,10.0.0.12"); status != 0 || strings.Count(text, "\npool: web\n") != 2 {
+		t.Errorf("a list: exit status %d\n%s", status, text)
+	}
+	if status, text := initFromText(t, site, options+"all"); status != 2 || !strings.Contains(text, "members of pool web") {
+		t.Errorf("all: exit status %d\n%s", status, text)
+	}
+	status, text := initFromText(t, site+"  - {name: db, address: 10.0.0.100, port: 81, pool: db}\n", options+"10.0.0.11")
+	if status != 2 || !strings.Contains(text, "has the pools web, db") {
+		t.Errorf("two pools: exit status %d\n%s", status, text)
+	}
+}

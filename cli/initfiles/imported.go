@@ -93,8 +93,21 @@ func (m *Import) Servers() (out []string) {
 	return out
 }
 
-// agentKeys returns the VIPs and the tunnel of a real server. It joins no pool, because the services list it with its weight and port.
+// Pools returns the pools of the services. An import has none, but a file that was written by hand may.
+func (m *Import) Pools() (out []string) {
+	for i := range m.Spec.Services {
+		if pool := m.Spec.Services[i].Pool; pool != "" && !slices.Contains(out, pool) {
+			out = append(out, pool)
+		}
+	}
+	return out
+}
+
+// agentKeys returns the VIPs and the tunnel of a real server that the services list with its weight and port. Any other joins the pool.
 func (m *Import) agentKeys(server netip.Addr) string {
+	if pools := m.Pools(); len(pools) > 0 && !slices.Contains(m.Servers(), server.String()) {
+		return "pool: " + quoting.YAML(pools[0])
+	}
 	var vips []string
 	tunnel := ""
 	for s, d := range m.destinations {

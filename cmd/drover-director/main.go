@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/controller/server"
 	"github.com/drover-lb/drover/controller/server/configcheck"
 	"github.com/drover-lb/drover/internal/cmdline/manpage"
@@ -43,6 +44,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 				Usage: "persistent state `DIR`: the replicated specification and its history"},
 			&cli.BoolFlag{Name: leftover.RemoveFiltersFlag,
 				Usage: "remove the fence and the other BPF filters that a killed director has left, and exit"},
+			&cli.BoolFlag{Name: api.TryTakeoverFlag, Hidden: true, Usage: "run the checks for drover plan --takeover, and exit"},
 		},
 		Manual: manpage.Daemon{
 			Files: [][2]string{
@@ -63,6 +65,9 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 		return leftover.RemoveFilters(c, c.String("state-dir"), "director",
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports,
 			tcfilter.ShortcutIngress, tcfilter.ShortcutEgress, tcfilter.OwnSources, tcfilter.Clients, tcfilter.ClosedPorts, tcfilter.Flood)
+	}
+	if c.Bool(api.TryTakeoverFlag) {
+		return server.TryTakeover(ctx, p.Config, os.Stdin, c.App.Writer)
 	}
 	return server.Run(ctx, server.Options{Process: p, StateDir: c.String("state-dir"), DataDir: c.String("data-dir")})
 }
