@@ -42,7 +42,8 @@ func readMissing(f *Facts) func(context.Context) (func(*Facts), error) {
 			}
 			if d.BGP != nil {
 				for _, p := range d.BGP.Peers {
-					use := fmt.Sprintf("router %s keeps the password that it has, and gets no session after a restart of drover-speaker", p.Address)
+					use := fmt.Sprintf("router %s keeps the password that it has, and gets no session after a restart of "+
+						"drover-speaker", p.Address)
 					if _, err := os.Stat(p.PasswordFile); err != nil && p.PasswordFile != "" {
 						add(Missing{Director, use, p.PasswordFile, err.Error()})
 					}

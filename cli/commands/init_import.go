@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/drover-lb/drover/cli/importer"
 	"github.com/drover-lb/drover/cli/initfiles"
 	"github.com/drover-lb/drover/internal/conf"
@@ -30,7 +32,7 @@ func (f *initForm) imported() error {
 		if kind := importer.Detect(strings.Split(string(content), "\n")); kind != "" {
 			return fmt.Errorf("%s is a file for %s: --from needs the output of drover import", name, kind)
 		}
-		return err
+		return cli.Exit(err, 2) // the usage would hide the cause
 	}
 	for _, v := range f.out.Import.Spec.VIPs {
 		f.out.VIPs = append(f.out.VIPs, v.Prefix.Addr())
@@ -64,7 +66,8 @@ func (f *initForm) importedServers() (err error) {
 		}
 	}
 	if pools := f.out.Import.Pools(); len(pools) > 1 && slices.ContainsFunc(f.out.Servers, isUnlisted) {
-		return fmt.Errorf("--servers: the file has the pools %s: remove --servers, and add the members of each with drover init --add --pool",
+		return fmt.Errorf("--servers: the file has the pools %s: remove --servers, and add the members of each with drover init --add "+
+			"--pool",
 			strings.Join(pools, ", "))
 	}
 	if !f.c.IsSet("mode") && !f.c.IsSet("witness") {

@@ -287,7 +287,8 @@ func TestInitFromAFileWithAPool(t *testing.T) {
 		site    = "vips: [10.0.0.100/24]\nservices:\n  - {name: web, address: 10.0.0.100, port: 80, pool: web}\n"
 		options = "--interface eth0 --directors 10.0.0.5,10.0.0.6 --servers "
 	)
-	if status, text := initFromText(t, site, options+"10.0.0.11,10.0.0.12"); status != 0 || strings.Count(text, "\npool: web\n") != 2 {
+	if status, text := initFromText(t, site, options+"10.0.0.11,10.0.0.12"); status != 0 || strings.Count(text,
+		" pool: web cluster:") != 2 {
 		t.Errorf("a list: exit status %d\n%s", status, text)
 	}
 	if status, text := initFromText(t, site, options+"all"); status != 2 || !strings.Contains(text, "members of pool web") {

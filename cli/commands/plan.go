@@ -35,8 +35,10 @@ func planCommand() *cli.Command {
 			"drover plan --takeover -f FILE [--config FILE] [--accept NAME]... [-o text|json]",
 		Description: "Prints the changes in the syntax of ipvsadm, in the order in which the director would make them, and changes nothing. Comments list changes " +
 			"outside the table, such as checks and VIPs.\n\nIf a director is running, the plan takes into account which real servers are down or " +
-			"drained.\n\nWith --takeover, it shows whether a director would serve what keepalived, ldirectord or a script serves on this host now. " +
-			"It runs the checks and trackers with the users, the sandbox and the retries of the director, but no hook. Then it compares the " +
+			"drained.\n\nWith --takeover, it shows whether a director would serve what keepalived, ldirectord or a script serves on " +
+			"this host now. " +
+			"It runs the checks and trackers with the users, the sandbox and the retries of the director, but no hook. Then it compares " +
+			"the " +
 			"resulting table, the VIPs and the routes with this host's.\n\n" +
 			"Exit status: 0 with or without changes, 1 if the table cannot be read or a takeover has a difference that is not accepted, " +
 			"2 if the file is invalid.",
@@ -45,7 +47,8 @@ func planCommand() *cli.Command {
 			cmdline.NewFormatFlag("text", "json"),
 			&cli.StringFlag{Name: "ownership", Usage: "`WHICH` services to delete if the file lacks them: all, or listed for those that Drover added or adopted (default: the setting in the file)"},
 			&cli.PathFlag{Name: "state-dir", Value: "/run/drover", Usage: "the director's state `DIR`, which records the services that it added"},
-			&cli.BoolFlag{Name: "takeover", Usage: "run the checks and trackers, and fail for any difference from what this host serves now"},
+			&cli.BoolFlag{Name: "takeover",
+				Usage: "run the checks and trackers, and fail for any difference from what this host serves now"},
 			&cli.PathFlag{Name: "config",
 				Usage: "with --takeover and a specification: the director's `FILE` (default: director.yaml next to it, or in /etc/drover)"},
 			&cli.StringSliceFlag{Name: "accept", Usage: "with --takeover: accept the difference with this `NAME`; may be repeated"},

@@ -49,7 +49,8 @@ func TestOtherRules(t *testing.T) {
 }
 
 func TestListingHidesTheTypeOfATunnel(t *testing.T) {
-	const listing = "Prot LocalAddress:Port Scheduler Flags\nTCP 192.0.2.10:80 rr\n -> 10.0.0.11:80 Tunnel 1 0 0\n -> 10.0.0.12:80 Route 1 0 0\n"
+	const listing = "Prot LocalAddress:Port Scheduler Flags\nTCP 192.0.2.10:80 rr\n -> 10.0.0.11:80 Tunnel 1 0 0\n -> 10.0.0.12:80 " +
+		"Route 1 0 0\n"
 	r, err := Read(strings.NewReader(listing), "listing")
 	if err != nil || r.Report.Count(importer.Approximated) != 1 || !strings.Contains(r.Report[1].Why, "IPIP is assumed") {
 		t.Errorf("got %+v, %v", r, err)

@@ -19,7 +19,8 @@ func (t *table) listing(source *importer.Source) {
 		if words[0] == "->" {
 			t.run(append(append([]string{"-a"}, service...), serverWords(words[1:])...), at, line)
 			if n := &t.report[len(t.report)-1]; slices.Contains(words, "Tunnel") && n.Outcome == importer.Translated {
-				n.Outcome, n.Why = importer.Approximated, "the listing has no type of tunnel, so IPIP is assumed: import the output of ipvsadm -Sn instead"
+				n.Outcome, n.Why = importer.Approximated,
+					"the listing has no type of tunnel, so IPIP is assumed: import the output of ipvsadm -Sn instead"
 			}
 			continue
 		}

@@ -79,7 +79,8 @@ func TestScriptsThatCannotStartAreReported(t *testing.T) {
 		{"script_user root\nenable_script_security", "misc_path DIR/open", "", "others can change"},
 	} {
 		script, notes := importCheck(t, tc.globals, strings.ReplaceAll(tc.lines, "DIR", dir), 0)
-		if got := strings.NewReplacer("\n", " ", dir, "DIR").Replace(script.Command); got != tc.command || !strings.Contains(notes, tc.note) {
+		if got := strings.NewReplacer("\n", " ", dir, "DIR").Replace(script.Command); got != tc.command || !strings.Contains(notes,
+			tc.note) {
 			t.Errorf("%+v: got %q\n%s", tc, got, notes)
 		}
 	}

@@ -152,7 +152,7 @@ func (c *converter) defaults(nodes []*Node) {
 			continue
 		}
 		if u := n.get("script_user"); u != nil {
-			u.checkGroup(u.arg(0), u.arg(1))
+			c.checkUser(u)
 		}
 		if i := n.get("default_interface"); i != nil {
 			c.iface = i.arg(0)

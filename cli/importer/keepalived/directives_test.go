@@ -74,8 +74,8 @@ var blocks = []struct{ name, text, keywords string }{
 }
 
 const withBlocks = `notification_email group track_interface track_script track_file track_process track_bfd unicast_peer virtual_routes
-	virtual_rules virtual_ipaddress_excluded authentication real_server TCP_CHECK HTTP_GET SSL_GET SMTP_CHECK DNS_CHECK MISC_CHECK PING_CHECK
-	UDP_CHECK BFD_CHECK FILE_CHECK host url`
+	virtual_rules virtual_ipaddress_excluded authentication real_server TCP_CHECK HTTP_GET SSL_GET SMTP_CHECK DNS_CHECK MISC_CHECK
+	PING_CHECK UDP_CHECK BFD_CHECK FILE_CHECK host url`
 
 func newest() Version { return 20500 }
 

@@ -23,7 +23,8 @@ func generate(seed uint64) map[string]string {
 	if g.IntN(3) == 0 {
 		g.Shuffle(len(blocks), func(i, j int) { blocks[i], blocks[j] = blocks[j], blocks[i] })
 	}
-	lines := strings.Split("$W=3\n@lb1 $P=120\n@lb2 $P=90\n$LIMITS= \\\nuthreshold 50 \\\nlthreshold ${W}0\n"+strings.Join(blocks, ""), "\n")
+	lines := strings.Split("$W=3\n@lb1 $P=120\n@lb2 $P=90\n$LIMITS= \\\nuthreshold 50 \\\nlthreshold ${W}0\n"+strings.Join(blocks, ""),
+		"\n")
 	for range g.IntN(2) * (1 + g.IntN(3)) {
 		lines = g.damage(lines)
 	}
@@ -70,7 +71,8 @@ func (g generator) included(text string) string {
 
 func (g generator) command() string {
 	return g.pick(`/usr/bin/true`, `"/usr/bin/true -a 'b c'"`, `"/usr/bin/true \"b c\" d"`, `"/usr/bin/true a\\.b"`, `/usr/bin/true a b`,
-		`"/usr/bin/true http://a/b;c=d"`, `"/usr/bin/true {{.A}} #1"`, `"/usr/bin/true a | b"`, `'/usr/bin/true "" \x41'`, `/no/such/script`)
+		`"/usr/bin/true http://a/b;c=d"`, `"/usr/bin/true {{.A}} #1"`, `"/usr/bin/true a | b"`, `'/usr/bin/true "" \x41'`,
+		`/no/such/script`)
 }
 
 func (g generator) globals() string {
@@ -86,19 +88,22 @@ func (g generator) script(name string) string {
 func (g generator) instance(i int) string {
 	vip := func(n int) string {
 		return g.pick(fmt.Sprintf("10.0.%d.%d", i, n), fmt.Sprintf("10.0.%d.%d/24", i, n), fmt.Sprintf("10.1.%d.%d/24 dev eth1", i, n),
-			fmt.Sprintf("@lb1 10.0.%d.%d label eth0:1", i, n), fmt.Sprintf("@^lb1 10.0.%d.%d", i, n), fmt.Sprintf("2001:db8:%d::%d/64", i, n),
+			fmt.Sprintf("@lb1 10.0.%d.%d label eth0:1", i, n), fmt.Sprintf("@^lb1 10.0.%d.%d", i, n), fmt.Sprintf("2001:db8:%d::%d/64",
+				i, n),
 			fmt.Sprintf("~SEQ(N, 2) 10.2.%d.%d${N}", i, n%10)) + "\n"
 	}
 	return g.included(g.block("vrrp_instance "+g.pick(fmt.Sprint("VI_", i), fmt.Sprint("VI_", i), "VI_0"),
 		g.line("state", "MASTER", "BACKUP"), "interface "+g.pick("eth0", "eth0", "eth1")+"\n", fmt.Sprintf("virtual_router_id 5%d\n", i),
 		g.line("priority", "100", "150", "$P"), g.maybe(3, g.block("authentication", "auth_type PASS\n", "auth_pass 1111\n")),
-		g.maybe(4, g.block("unicast_peer", g.pick("10.0.0.6\n", "10.0.0.6\n", "10.0.0.6\n10.0.0.7\n", "10.0.0.6\n2001:db8::6\n", "2001:db8::6\n"))),
+		g.maybe(4, g.block("unicast_peer", g.pick("10.0.0.6\n", "10.0.0.6\n", "10.0.0.6\n10.0.0.7\n", "10.0.0.6\n2001:db8::6\n",
+			"2001:db8::6\n"))),
 		g.block("virtual_ipaddress", vip(101), g.maybe(2, vip(102))), g.maybe(4, g.block("virtual_ipaddress_excluded", vip(103))),
 		g.maybe(2, g.block("track_script", g.pick("a\n", "b\n", "a weight 5\n", "a\nb\n", "a\na weight 3\n", "a 5\n")))))
 }
 
 func (g generator) syncGroup() string {
-	return g.maybe(4, g.block("vrrp_sync_group S", g.block("group", "VI_0\n", g.maybe(2, "VI_1\n")), g.maybe(3, "sync_group_tracking_weight\n"),
+	return g.maybe(4, g.block("vrrp_sync_group S", g.block("group", "VI_0\n", g.maybe(2, "VI_1\n")), g.maybe(3,
+		"sync_group_tracking_weight\n"),
 		g.maybe(3, g.block("track_script", g.pick("a\n", "b weight 7\n")))))
 }
 
@@ -127,7 +132,8 @@ func (g generator) virtualServer(i int) string {
 }
 
 func (g generator) check() string {
-	timers := g.line("connect_timeout", "3", "1.5") + g.line(g.pick("retry", "nb_get_retry"), "0", "3") + g.line("delay_before_retry", "1", "3")
+	timers := g.line("connect_timeout", "3", "1.5") + g.line(g.pick("retry", "nb_get_retry"), "0", "3") + g.line("delay_before_retry",
+		"1", "3")
 	url := g.block("url", "path "+g.pick("/", "/health")+"\n", g.line("status_code", "200"))
 	return g.pick("", g.block("TCP_CHECK", timers, g.line("connect_port", "80", "8081")), g.block("HTTP_GET", url, timers),
 		g.block("SSL_GET", url, timers), g.block("SMTP_CHECK", timers), g.block("DNS_CHECK", timers),
@@ -150,7 +156,8 @@ func (g generator) damage(lines []string) []string {
 	case 3:
 		return slices.Replace(lines, i, i+2, line+" "+lines[i+1])
 	}
-	lines[i] = g.pick("#"+line, "\u00a0"+line, strings.ToLower(line), line+";", line+" // remark", line+` \`, line+`"`, first, first+"x "+rest,
+	lines[i] = g.pick("#"+line, "\u00a0"+line, strings.ToLower(line), line+";", line+" // remark", line+` \`, line+`"`, first,
+		first+"x "+rest,
 		first+" x"+rest, first+"="+rest, first+` "`+rest+`"`, strings.TrimSuffix(line, "{"), "@lb2 "+line, line+`\#1`)
 	return lines
 }

@@ -60,13 +60,15 @@ var topLevel = levelOf(top, level{
 	"vrrp_sync_group":      {process: vrrpProcess, unique: true, value: oneName, block: syncGroupLevel},
 	"vrrp_script":          {process: vrrpProcess, value: required, block: scriptLevel},
 	"track_group":          {process: vrrpProcess, unique: true, value: oneName, block: level{"group": listed}},
-	"garp_group":           {process: vrrpProcess, block: levelOf(nil, all(plain, "garp_interval gna_interval interface"), all(listed, "interfaces"))},
+	"garp_group": {process: vrrpProcess, block: levelOf(nil, all(plain, "garp_interval gna_interval interface"), all(listed,
+		"interfaces"))},
 	"vrrp_track_process": {process: vrrpProcess,
 		block: all(plain, "process param_match weight quorum quorum_max delay terminate_delay fork_delay full_command")},
 	"bfd_instance": {block: all(plain,
 		"source_ip neighbor_ip neighbour_ip min_rx min_tx idle_tx multiplier passive multihop ttl hoplimit max_hops weight vrrp checker")},
 },
-	all(keyword{process: vrrpProcess, list: true}, "static_ipaddress static_routes static_rules linkbeat_interfaces interface_up_down_delays"),
+	all(keyword{process: vrrpProcess, list: true},
+		"static_ipaddress static_routes static_rules linkbeat_interfaces interface_up_down_delays"),
 	all(keyword{block: all(plain, "file weight init_file")}, "track_file vrrp_track_file"),
 )
 

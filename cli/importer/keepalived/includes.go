@@ -82,7 +82,8 @@ func (r *reader) include(pattern, line string, at importer.Place, depth int) err
 			continue
 		}
 		if r.isOpen(f) {
-			r.note(line, at, importer.NotTranslated, f+" includes itself: keepalived repeats it until it runs out of files, and the import reads it once")
+			r.note(line, at, importer.NotTranslated,
+				f+" includes itself: keepalived repeats it until it runs out of files, and the import reads it once")
 			continue
 		}
 		if err := r.file(f, at, depth+1); err != nil {

@@ -121,7 +121,8 @@ func (r *reader) fileLine(raw string, at importer.Place, depth int) error {
 	once := decomment(strings.TrimRight(raw, "\r\n"))
 	line := decomment(once)
 	if line != once {
-		r.note(line, at, importer.Approximated, "keepalived takes # and ! as the start of a comment despite the backslash: use double quotes")
+		r.note(line, at, importer.Approximated,
+			"keepalived takes # and ! as the start of a comment despite the backslash: use double quotes")
 	}
 	return r.line(line, at, depth)
 }
@@ -152,7 +153,7 @@ func (r *reader) line(s string, at importer.Place, depth int) error {
 		if r.define(s, variants) {
 			return nil
 		}
-		if strings.HasPrefix(s, "~SEQ") || strings.HasPrefix(s, "~LST") {
+		if isRepetition(s) {
 			return r.repeat(s, at, depth)
 		}
 		next, changed := r.substitute(s, at)
@@ -198,13 +199,24 @@ func (r *reader) directive(line string, at importer.Place, depth int, variants [
 		if len(s.Words) > 0 {
 			r.out = append(r.out, s)
 		}
+		if needsExpansion(line) {
+			return r.line(line, at, depth+1)
+		}
 	}
 	return nil
 }
 
+// needsExpansion reports whether the text after a brace begins with a condition, a sequence, a definition or an include. keepalived reads
+// it as a line of its own.
+func needsExpansion(rest string) bool {
+	_, isInclude := includePattern(rest)
+	_, _, isDefinition := definition(rest)
+	return isInclude || isDefinition || strings.HasPrefix(rest, "@") || isRepetition(rest)
+}
+
 // noteBraces reports braces that open a block by accident, and returns whether they belong to a template.
 func (r *reader) noteBraces(line string, at importer.Place) (template bool) {
-	for rest := line; rest != ""; {
+	for rest := line; rest != "" && !needsExpansion(rest); {
 		before := rest
 		var first string
 		first, rest = cutStatement(rest)

@@ -182,7 +182,8 @@ func tunnel(words []string) (d ipvs.Destination, err error) {
 	switch {
 	case (d.TunnelType == ipvs.TunnelGUE) != (d.TunnelPort != 0):
 		return d, errors.New("a tunnel of type gue needs a port, and other types have none")
-	case d.TunnelType == ipvs.TunnelIPIP && d.TunnelFlags != 0, d.TunnelType == ipvs.TunnelGRE && d.TunnelFlags == ipvs.TunnelRemoteChecksum:
+	case d.TunnelType == ipvs.TunnelIPIP && d.TunnelFlags != 0, d.TunnelType == ipvs.TunnelGRE &&
+		d.TunnelFlags == ipvs.TunnelRemoteChecksum:
 		return d, errors.New("a tunnel of this type has no such checksum")
 	}
 	return d, nil

@@ -75,7 +75,8 @@ func runIsolated(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), unshare, "-rn", "true").CombinedOutput(); err != nil {
 		tooltest.Missing(t, "this host allows no namespaces: %s", out)
 	}
-	const setup = `"$0" link add eth0 up type veth peer name eth1 && "$0" link set eth1 up && "$0" address add 10.0.0.5/24 dev eth0 && exec "$@"`
+	const setup = `"$0" link add eth0 up type veth peer name eth1 && "$0" link set eth1 up && "$0" address add 10.0.0.5/24 dev eth0 && ` +
+		`exec "$@"`
 	cmd := exec.CommandContext(t.Context(), unshare, "-rn", "sh", "-c", setup, tooltest.Path(t, "ip"), os.Args[0], "-test.v",
 		"-test.run=^"+t.Name()+"$", fmt.Sprint("-files=", *oracleFiles), fmt.Sprint("-seed=", *oracleSeed))
 	cmd.Env = append(os.Environ(), isolated+"=1")
@@ -99,9 +100,10 @@ func (f facts) add(key, format string, args ...any) {
 // stated has the notes that state a difference, by the kinds of facts that they excuse. None excuses a VIP, a service or a
 // server.
 var stated = map[string]*regexp.Regexp{
-	"sorry":   regexp.MustCompile(`without checks, no real server is ever down|its other settings are ignored`),
-	"checks":  regexp.MustCompile(`checked like|the import ignores it|it cannot start|is used: must be|need a connect_port`),
-	"tracker": regexp.MustCompile(`it cannot start|is used: must be`),
+	"sorry": regexp.MustCompile(`without checks, no real server is ever down|its other settings are ignored`),
+	"checks": regexp.MustCompile(`checked like|checks are dropped|disables them|the import ignores it|it cannot start|is used: must ` +
+		`be|need a connect_port`),
+	"tracker": regexp.MustCompile(`disables them|it cannot start|is used: must be`),
 }
 
 var (
@@ -136,6 +138,9 @@ func compareWithDump(r *importer.Result, err error, lines []string, started bool
 		return "different", []string{err.Error()}
 	}
 	got, notes := importFacts(f), fmt.Sprint(r.Report, refused)
+	if strings.Contains(notes, "garbles the text") {
+		return "garbled by keepalived", nil
+	}
 	verdict = "same"
 	both := maps.Clone(want)
 	maps.Copy(both, got)
@@ -162,7 +167,8 @@ func importFacts(f *spec.File) facts {
 	}
 	if f.Cluster != nil {
 		for _, t := range f.Cluster.Trackers {
-			out.add(fmt.Sprintf("tracker %s every %d sec, weight %d, fall %d, rise %d", dumpCommand(t.Command), t.Every/time.Second, t.Weight,
+			out.add(fmt.Sprintf("tracker %s every %d sec, weight %d, fall %d, rise %d", dumpCommand(t.Command), t.Every/time.Second,
+				t.Weight,
 				t.Fall, t.Rise), "tracked")
 		}
 	}
@@ -232,7 +238,8 @@ func dumpFacts(d dumped) facts {
 	}
 	for _, s := range d.scripts {
 		for _, weight := range s.fields["weights"] {
-			out.add(fmt.Sprintf("tracker %s every %s, weight %s, fall %s, rise %s", s.get("Command"), s.get("Interval"), weight, s.get("Fall"),
+			out.add(fmt.Sprintf("tracker %s every %s, weight %s, fall %s, rise %s", s.get("Command"), s.get("Interval"), weight,
+				s.get("Fall"),
 				s.get("Rise")), "tracked")
 		}
 	}
@@ -240,11 +247,13 @@ func dumpFacts(d dumped) facts {
 		for _, key := range d.keys(vs) {
 			out.add("service "+key.String(), "%s %s", vs.get("lvs_sched"), append(vs.fields["persistence timeout"], "0")[0])
 			if sorry := vs.get("sorry server"); sorry != "" {
-				out.add("sorry "+key.String(), "%s %s", endpointOf(sorry).Addr(), vs.fields["forwarding method"][len(vs.fields["forwarding method"])-1])
+				out.add("sorry "+key.String(), "%s %s", endpointOf(sorry).Addr(),
+					vs.fields["forwarding method"][len(vs.fields["forwarding method"])-1])
 			}
 			for _, rs := range vs.parts {
 				at, method := endpointOf(rs.name), rs.get("forwarding method")
-				name := serverName(key, ipvs.DestKey{Addr: at.Addr(), Port: at.Port()}, method == "NAT", vs.get("persistence timeout") != "")
+				name := serverName(key, ipvs.DestKey{Addr: at.Addr(), Port: at.Port()}, method == "NAT",
+					vs.get("persistence timeout") != "")
 				_, upper, _ := strings.Cut(rs.get("connection limit range"), "-> ")
 				out.add("server "+name, "%s weight %s up to %s", method, rs.get("initial weight"), upper)
 				out.add("checks "+name, "%s", sortedSet(d.checksOf(vs, at, key.Port)))

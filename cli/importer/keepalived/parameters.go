@@ -81,6 +81,9 @@ func (r *reader) substitute(line string, at importer.Place) (string, bool) {
 		if p == nil || (p.multiline && end < len(line)) {
 			continue
 		}
+		if m[2] == "_RANDOM" && m[3] != "" && end < len(line) {
+			r.note(line, at, importer.NotTranslated, "keepalived 2.2.7 garbles the text after ${_RANDOM MIN MAX}, but the import keeps it")
+		}
 		next := line[:i] + p.value + line[end:]
 		if first, _, _ := strings.Cut(next, "\n"); len(first) > maxLine {
 			r.note(line, at, importer.NotTranslated, fmt.Sprintf("keepalived substitutes nothing beyond a length of %d bytes", maxLine))
@@ -106,7 +109,8 @@ func (r *reader) lookup(name string, args []string, line string, at importer.Pla
 		}
 		return &parameter{value: lowest}
 	case name == "_ENV" && len(args) == 1:
-		r.note(line, at, importer.NotTranslated, fmt.Sprintf("keepalived has _ENV from %s, with its own environment; %s", knowsEnv, r.dialect))
+		r.note(line, at, importer.NotTranslated, fmt.Sprintf("keepalived has _ENV from %s, with its own environment; %s", knowsEnv,
+			r.dialect))
 		if r.dialect.has(knowsEnv) {
 			return &parameter{value: os.Getenv(args[0])}
 		}

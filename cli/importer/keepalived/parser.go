@@ -303,7 +303,8 @@ func (p *parser) reject(s *statement, k keyword, block *Node, depth int, why str
 			return false
 		}
 	} else if k.block != nil {
-		p.body(&s.Node, k, depth)
+		why += "; without a {, it applies the next lines to the previous such block"
+		p.block(cmp.Or(block.find(s.Words[0]), &s.Node), k.block, depth+1)
 	}
 	block.remark(&s.Node, importer.NotTranslated, why)
 	return true

@@ -29,7 +29,7 @@ func (c *converter) servers(n *Node, s *spec.Service, members membership) (nodes
 		}
 		d := server(r, s, members.method(r), weight)
 		if seen[d.DestKey] {
-			r.refuse("the virtual server has %s already", d.DestKey)
+			r.refuse("the virtual server has %s already, so this weight and these checks are dropped", d.DestKey)
 			continue
 		}
 		seen[d.DestKey] = true

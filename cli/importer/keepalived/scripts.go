@@ -49,14 +49,26 @@ func (c *converter) scriptUser(n *Node) string {
 	if u == nil {
 		return c.defaultUser(n)
 	}
-	u.checkGroup(u.arg(0), u.arg(1))
+	c.checkUser(u)
 	return u.arg(0)
 }
 
+// checkUser reports what this host lacks for a line with a user and an optional group.
+func (c *converter) checkUser(n *Node) {
+	if c.obstacle([]string{"/bin/sh"}, n.arg(0)) != nil {
+		n.refuse("this host has no such user, so keepalived disables its scripts, but here they fail: add the user, or choose another")
+	}
+	n.checkGroup(n.arg(0), n.arg(1))
+}
+
 // checkGroup reports the group of a program as not translated, unless it has the name of the user.
-func (n *Node) checkGroup(user, group string) {
-	if group != "" && group != user {
-		n.refuse("programs run with the groups of the user %s instead of the group %s", user, group)
+func (n *Node) checkGroup(name, group string) {
+	if group == "" || group == name {
+		return
+	}
+	n.refuse("programs run with the groups of the user %s instead of the group %s", name, group)
+	if _, err := user.LookupGroup(group); err != nil {
+		n.refuse("this host has no such group, so keepalived disables them")
 	}
 }
 
@@ -75,19 +87,13 @@ func (c *converter) runnable(n *Node, argv []string, user string) []string {
 	if argv == nil {
 		return nil
 	}
-	key := [3]string{argv[0], program.Wrapped(argv), user}
-	obstacle, known := c.obstacles[key]
-	if !known {
-		obstacle = findObstacle(argv, user)
-		c.obstacles[key] = obstacle
-	}
 	if user == "root" && c.globals.find("enable_script_security") != nil {
 		if path := replaceableByOthers(argv[0]); path != "" {
 			n.refuse("with enable_script_security, keepalived does not run it as root, because others can change %s", path)
 			return nil
 		}
 	}
-	switch {
+	switch obstacle := c.obstacle(argv, user); {
 	case obstacle == nil:
 	case errors.Is(obstacle, program.ErrNoInterpreter):
 		n.approximate("%s has no #! line, so /bin/sh runs it; some builds of keepalived count it as passed without running it", argv[0])
@@ -96,6 +102,17 @@ func (c *converter) runnable(n *Node, argv []string, user string) []string {
 		n.refuse("it cannot start (%v); keepalived disables such a script, but here it fails: fix or remove it", obstacle)
 	}
 	return withoutNewlines(argv)
+}
+
+// obstacle returns why a command cannot start on this host; nil if it can. Many servers share a program, so the result is kept.
+func (c *converter) obstacle(argv []string, user string) *program.Obstacle {
+	key := [3]string{argv[0], program.Wrapped(argv), user}
+	obstacle, known := c.obstacles[key]
+	if !known {
+		obstacle = findObstacle(argv, user)
+		c.obstacles[key] = obstacle
+	}
+	return obstacle
 }
 
 // replaceableByOthers returns the file or directory in the path of a program that a user other than root can change; "" if there is none.

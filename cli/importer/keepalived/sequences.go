@@ -16,6 +16,10 @@ var (
 	errTooLong = fmt.Errorf("it produces more than %d lines", maxStatements)
 )
 
+func isRepetition(line string) bool {
+	return strings.HasPrefix(line, "~SEQ") || strings.HasPrefix(line, "~LST")
+}
+
 // repeat handles ~SEQ(VAR, START, STEP, END) and ~LST(VAR, VALUE...) before the rest of a line. The variables keep their last values.
 func (r *reader) repeat(line string, at importer.Place, depth int) error {
 	var names []string

@@ -123,7 +123,8 @@ func timer(zero bool) validator {
 		case len(n.Words) < 2:
 			return missingValue, false
 		case !decimal.MatchString(n.arg(0)):
-			return fmt.Sprintf("%q is not a number of seconds: keepalived ignores or misreads it, and the import ignores it", n.arg(0)), false
+			return fmt.Sprintf("%q is not a number of seconds: keepalived ignores or misreads it, and the import ignores it", n.arg(0)),
+				false
 		case !zero && strings.Trim(n.arg(0), "+0.") == "":
 			return "it must be above 0, so keepalived ignores the line", false
 		}

@@ -79,8 +79,9 @@ services:
 func TestPermittedCommandsThatCannotStart(t *testing.T) {
 	script := filetest.Temp(t, "check", "exit 0\n")
 	filetest.Chmod(t, script, 0o755)
-	f, err := spec.Parse("director.yaml", []byte("director: {interface: lo, scripts: true, script_commands: [{command: ["+script+", 1], user: root}, "+
-		"{command: [/bin/sh, "+script+"], user: root}, {command: [/bin/true], user: no-such-user}]}\nvips: []\nservices: []\n"))
+	f, err := spec.Parse("director.yaml",
+		[]byte("director: {interface: lo, scripts: true, script_commands: [{command: ["+script+", 1], user: root}, "+
+			"{command: [/bin/sh, "+script+"], user: root}, {command: [/bin/true], user: no-such-user}]}\nvips: []\nservices: []\n"))
 	if err != nil {
 		t.Fatal(err)
 	}

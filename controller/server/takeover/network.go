@@ -173,7 +173,8 @@ func (n *network) leftovers(f *spec.File) (out []difference) {
 		isVIP := slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return v.Prefix.Addr() == a.Addr() })
 		isOwn := !a.extra || (f.Cluster != nil && f.Cluster.Address.Addr() == a.Addr())
 		if len(f.Spec.VIPs) > 0 && !isVIP && !isOwn {
-			out = append(out, differs("address/"+a.Addr().String(), "%s has it in addition to its own, but it is not in vips, and would not move", a.link))
+			out = append(out, differs("address/"+a.Addr().String(),
+				"%s has it in addition to its own, but it is not in vips, and would not move", a.link))
 		}
 	}
 	return append(out, n.routes...)

@@ -33,8 +33,8 @@ type Obstacle struct {
 func (o *Obstacle) Error() string { return o.Path + ": " + o.Err.Error() }
 func (o *Obstacle) Unwrap() error { return o.Err }
 
-// FindObstacle returns why a command cannot start on this host as a user; nil if it can. It runs nothing. An empty user is that of this
-// process. If the command only passes a program to env or sh, that program is examined.
+// FindObstacle returns why a command cannot start on this host as a user; nil if it can. It runs nothing. An empty user means the
+// current one. If the command only passes a program to env or sh, that program is examined.
 func FindObstacle(argv []string, user string) *Obstacle {
 	var cred *syscall.Credential
 	if user != "" {

@@ -10,7 +10,8 @@ import (
 
 func TestFindObstacle(t *testing.T) {
 	dir := t.TempDir()
-	for name, text := range map[string]string{"good": "#! /bin/sh -e\n", "bare": "exit 0\n", "crlf": "#!/bin/sh\r\n", "plain": "#!/bin/sh\n"} {
+	for name, text := range map[string]string{"good": "#! /bin/sh -e\n", "bare": "exit 0\n", "crlf": "#!/bin/sh\r\n",
+		"plain": "#!/bin/sh\n"} {
 		mode := os.FileMode(0o700)
 		if name == "plain" {
 			mode = 0o600
