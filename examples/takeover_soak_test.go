@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
 // labEdit replaces the matches of a pattern in a file of a lab. The replacement can refer to groups, as in [regexp.Regexp.Expand].
@@ -108,6 +110,9 @@ func runTakeover(t *testing.T, edits ...[]labEdit) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("from-keepalived")); err != nil {
 		t.Fatal(err)
+	}
+	for name, text := range takeoverFiles {
+		filetest.Write(t, filepath.Join(dir, name), text)
 	}
 	for _, e := range slices.Concat(edits...) {
 		e.apply(t, dir)

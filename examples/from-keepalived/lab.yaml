@@ -1,8 +1,9 @@
 title: From keepalived to Drover without losing a connection
 observe: |
   keepalived has the VIP, and twenty streams pass through it. drover import and drover init write the files of all hosts, and the
-  lab follows the steps that they print: keepalived stops on the standby, and is then killed on the active host, where Drover
-  adopts the VIP and the table. Watch: no connection fails, all streams continue, and finally the VIP moves to the other director.
+  lab follows the steps that they print: drover plan proves that Drover would serve the same, keepalived stops on the standby, and
+  is then killed on the active host, where Drover adopts the VIP and the table.
+  Watch: no connection fails, all streams continue, and finally the VIP moves to the other director.
 timeout: 200s
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
@@ -76,6 +77,8 @@ scenario:
   - run: {host: web2, command: [sh, init.sh, 10.0.0.12]}
 
   # The steps that drover init prints.
+  - run: {host: d1, command: &prove [drover, plan, --takeover, -f, etc/site.yaml], output: "unchanged: .*, 4 real servers"}
+  - run: {host: d2, command: *prove, output: "unchanged: .*, 4 real servers"}
   - start: web1/drover
   - stop: d2/keepalived
   - start: d1/drover
