@@ -14,7 +14,7 @@ import (
 // importCheck returns the script that an import has for the lines of a MISC_CHECK, and its notes.
 func importCheck(t *testing.T, globals, lines string, v Version) (script checks.Script, notes string) {
 	t.Helper()
-	text := "global_defs {\n" + globals + "\n}\n" + validService("real_server 10.0.0.11 80 {\nMISC_CHECK {\n"+lines+"\n}\n}")
+	text := validService("real_server 10.0.0.11 80 {\nMISC_CHECK {\n"+lines+"\n}\n}") + "global_defs {\n" + globals + "\n}\n"
 	path, o := files(t, "keepalived.conf", text), Options{Installed: func() Version { return v }}
 	r, err := Read(path, o)
 	if err != nil {
@@ -23,7 +23,8 @@ func importCheck(t *testing.T, globals, lines string, v Version) (script checks.
 	if doc, refused := r.Document("keepalived.conf"); len(refused) > 0 {
 		t.Errorf("%v\n%s", refused, doc)
 	}
-	if _, notes = served(t, path, o); len(r.Services[0].Checks) == 0 {
+	_, notes = served(t, path, o)
+	if len(r.Services[0].Checks) == 0 {
 		return script, notes
 	}
 	return r.Services[0].Checks[0].Script, notes

@@ -52,7 +52,7 @@ type converter struct {
 	instances []*instance
 	scripts   map[string]*Node  // vrrp_script by name
 	keys      map[ipvs.Key]int  // index of a service in the result
-	user      string            // of scripts, unless the file names one
+	user      string            // default user of scripts
 	iface     string            // default interface of instances
 	parents   map[string]string // the interface below each one that keepalived creates
 	ssl       *Node
@@ -143,10 +143,7 @@ func inFileOrder(report importer.Report) importer.Report {
 
 // defaults reads the global definitions that other blocks depend on.
 func (c *converter) defaults(nodes []*Node) {
-	c.user, c.iface, c.globals = "root", "eth0", new(Node)
-	if hasUser(securityUser) {
-		c.user = securityUser
-	}
+	c.iface, c.globals = "eth0", new(Node)
 	for _, n := range nodes {
 		if n.Words[0] != "global_defs" {
 			continue
@@ -160,6 +157,7 @@ func (c *converter) defaults(nodes []*Node) {
 		known(n, globals)
 		c.globals.Block = append(c.globals.Block, n.Block...)
 	}
+	c.user = defaultUser(c.globals)
 	for _, n := range c.globals.Block {
 		if n.Words[0] == "lvs_timeouts" {
 			c.readTimeouts(n)

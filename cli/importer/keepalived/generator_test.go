@@ -95,7 +95,7 @@ func (g generator) instance(i int) string {
 	return g.included(g.block("vrrp_instance "+g.pick(fmt.Sprint("VI_", i), fmt.Sprint("VI_", i), "VI_0"),
 		g.line("state", "MASTER", "BACKUP"), "interface "+g.pick("eth0", "eth0", "eth1")+"\n", fmt.Sprintf("virtual_router_id 5%d\n", i),
 		g.line("priority", "100", "150", "$P"), g.maybe(3, g.block("authentication", "auth_type PASS\n", "auth_pass 1111\n")),
-		g.maybe(4, g.block("unicast_peer", g.pick("10.0.0.6\n", "10.0.0.6\n", "10.0.0.6\n10.0.0.7\n", "10.0.0.6\n2001:db8::6\n",
+		g.maybe(4, g.block("unicast_peer", g.pick("10.0.0.7\n", "10.0.0.7\n", "10.0.0.7\n10.0.0.8\n", "10.0.0.7\n2001:db8::6\n",
 			"2001:db8::6\n"))),
 		g.block("virtual_ipaddress", vip(101), g.maybe(2, vip(102))), g.maybe(4, g.block("virtual_ipaddress_excluded", vip(103))),
 		g.maybe(2, g.block("track_script", g.pick("a\n", "b\n", "a weight 5\n", "a\nb\n", "a\na weight 3\n", "a 5\n")))))

@@ -83,7 +83,7 @@ func (c *converter) notifyScript(n *Node) (command []string, user string) {
 		return nil, ""
 	}
 	command, after := c.command(n)
-	user = c.defaultUser(n)
+	user = c.user
 	if len(after) > 0 {
 		user = after[0]
 		if !hasUser(user) {

@@ -54,6 +54,10 @@ func (c *converter) interfaceKeys(t tracked) string {
 	if t.reversed {
 		script = "! " + script
 	}
+	user := c.user
+	if !hasUser(user) { // keepalived needs no user for an interface
+		user = "root"
+	}
 	return fmt.Sprintf("command: [%s], every: 1s, timeout: 30s, fall: 1, rise: 1, user: %s%s",
-		commandList([]string{"/bin/sh", "-c", script, t.iface}), quoting.YAML(c.user), t.weightKeys())
+		commandList([]string{"/bin/sh", "-c", script, t.iface}), quoting.YAML(user), t.weightKeys())
 }

@@ -211,7 +211,8 @@ func (r *reader) directive(line string, at importer.Place, depth int, variants [
 func needsExpansion(rest string) bool {
 	_, isInclude := includePattern(rest)
 	_, _, isDefinition := definition(rest)
-	return isInclude || isDefinition || strings.HasPrefix(rest, "@") || isRepetition(rest)
+	hasPrefix := strings.HasPrefix(rest, "@") || isRepetition(rest)
+	return isInclude || isDefinition || hasPrefix
 }
 
 // noteBraces reports braces that open a block by accident, and returns whether they belong to a template.

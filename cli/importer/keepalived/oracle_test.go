@@ -101,7 +101,9 @@ func (f facts) add(key, format string, args ...any) {
 // server.
 var stated = map[string]*regexp.Regexp{
 	"sorry": regexp.MustCompile(`without checks, no real server is ever down|its other settings are ignored`),
-	"checks": regexp.MustCompile(`checked like|checks are dropped|disables them|the import ignores it|it cannot start|is used: must ` +
+	"checks": regexp.MustCompile(`left out: .*: uri: |checked like|checks are dropped|disables them|the import ignores it|it cannot ` +
+		`start|is ` +
+		`used: must ` +
 		`be|need a connect_port`),
 	"tracker": regexp.MustCompile(`disables them|it cannot start|is used: must be`),
 }
@@ -253,7 +255,7 @@ func dumpFacts(d dumped) facts {
 			for _, rs := range vs.parts {
 				at, method := endpointOf(rs.name), rs.get("forwarding method")
 				name := serverName(key, ipvs.DestKey{Addr: at.Addr(), Port: at.Port()}, method == "NAT",
-					vs.get("persistence timeout") != "")
+					!strings.HasSuffix(out["service "+key.String()], " 0"))
 				_, upper, _ := strings.Cut(rs.get("connection limit range"), "-> ")
 				out.add("server "+name, "%s weight %s up to %s", method, rs.get("initial weight"), upper)
 				out.add("checks "+name, "%s", sortedSet(d.checksOf(vs, at, key.Port)))

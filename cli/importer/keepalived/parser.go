@@ -195,7 +195,7 @@ func (p *parser) earlyEnd(block *Node) string {
 func (p *parser) whyUnknown(word string, block *Node) string {
 	const text = "keepalived has no such keyword here, and ignores it"
 	if _, outermost := topLevel[word]; outermost {
-		return fmt.Sprintf("%s: it is inside %s of line %d, whose } is missing", text, block.Words[0], block.At.Line)
+		return fmt.Sprintf("%s: it belongs at the top level, but is inside %s of line %d", text, block.Words[0], block.At.Line)
 	}
 	if strings.HasPrefix(word, "\ufeff") {
 		return "keepalived takes the byte-order mark as part of the keyword, and ignores the line: save the file without a mark"

@@ -20,7 +20,7 @@ func (c *converter) servers(n *Node, s *spec.Service, members membership) (nodes
 	all := n.get("inhibit_on_failure") != nil
 	var without []*Node // inhibit_on_failure
 	var checks [][]spec.Check
-	seen := map[ipvs.DestKey]bool{}
+	seen, written := map[ipvs.DestKey]bool{}, map[ipvs.DestKey]bool{} // as in the kernel, and as in the file
 	// Each check searches the settings of the virtual server, so these are separated from its real servers.
 	settings := &Node{Block: slices.DeleteFunc(slices.Clone(n.Block), func(r *Node) bool { return r.Words[0] == "real_server" })}
 	for _, r := range n.Block {
@@ -28,11 +28,11 @@ func (c *converter) servers(n *Node, s *spec.Service, members membership) (nodes
 			continue
 		}
 		d := server(r, s, members.method(r), weight)
-		if seen[d.DestKey] {
+		if seen[d.DestKey] || written[writtenEndpoint(r, s)] {
 			r.refuse("the virtual server has %s already, so this weight and these checks are dropped", d.DestKey)
 			continue
 		}
-		seen[d.DestKey] = true
+		seen[d.DestKey], written[writtenEndpoint(r, s)] = true, true
 		if i := r.get("inhibit_on_failure"); i == nil && !all || i != nil && !i.on() {
 			without = append(without, r)
 		}

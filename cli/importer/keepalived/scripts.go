@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -28,26 +27,22 @@ var (
 // securityUser runs scripts by default if it exists, or if enable_script_security is set.
 const securityUser = "keepalived_script"
 
-// defaultUser returns the user of a script that names none. Only the global definitions above the script count.
-func (c *converter) defaultUser(script *Node) string {
-	named, fallback := "", c.user
-	for _, n := range c.globals.Block {
-		switch {
-		case n.order > script.order:
-		case n.Words[0] == "script_user":
-			named = n.arg(0)
-		case n.Words[0] == "enable_script_security":
-			fallback = securityUser
-		}
+// defaultUser returns the user of the scripts that name none. The global definitions also apply to the scripts above them.
+func defaultUser(globals *Node) string {
+	if n := globals.find("script_user"); n != nil {
+		return n.arg(0)
 	}
-	return cmp.Or(named, fallback)
+	if globals.find("enable_script_security") != nil || hasUser(securityUser) {
+		return securityUser
+	}
+	return "root"
 }
 
 // scriptUser returns the user as which the program of a block runs.
 func (c *converter) scriptUser(n *Node) string {
 	u := n.get("user")
 	if u == nil {
-		return c.defaultUser(n)
+		return c.user
 	}
 	c.checkUser(u)
 	return u.arg(0)

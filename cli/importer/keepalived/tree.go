@@ -44,6 +44,7 @@ func (n *Node) skipIf(reason func(line *Node) string) {
 		why := reason(line)
 		if why != "" {
 			n.remark(line, importer.NotTranslated, why)
+			n.remarks = line.allRemarks(n.remarks) // its damage may concern the lines after it
 		}
 		return why != ""
 	})

@@ -124,7 +124,10 @@ func quotedWords(s string, escapes bool) []string {
 		case quote != 0:
 			b.WriteByte(c)
 		case c == '"' || c == '\'':
-			quote, in = c, true
+			if i+1 < len(s) { // keepalived overlooks a quote at the very end
+				quote = c
+			}
+			in = true
 		case strings.IndexByte(blanks, c) >= 0:
 			if in {
 				out = append(out, b.String())
