@@ -92,7 +92,9 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 	first := &c.out.Services[at]
 	n.approximate("%s has %s already: its real servers are added to that service, and its other settings are ignored", first.From, s.Key)
 	for i, d := range s.RealServers {
-		d.Port = importer.ServerPort(d.Port, &first.Service, d.Forward)
+		if port := importer.ServerPort(d.Port, &first.Service, d.Forward); port != d.Port { // only the first one is persistent
+			d.Port, d.Name = port, d.Addr.String()
+		}
 		var notes importer.Report
 		if i < len(s.Servers) {
 			notes = s.Servers[i]
