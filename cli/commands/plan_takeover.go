@@ -45,7 +45,7 @@ func checkTakeoverFlags(c *cli.Context) error {
 func planTakeover(c *cli.Context, planned *spec.File) error {
 	path, shared := c.Path("file"), specification(c.Path("file"), ofAll)
 	if shared != nil {
-		path = cmp.Or(c.Path("config"), directorFileBeside(path))
+		path = cmp.Or(c.Path("config"), directorFileFor(path))
 		own, err := spec.Load(path)
 		if err == nil {
 			planned, err = own.With(planned)
@@ -82,11 +82,11 @@ func planTakeover(c *cli.Context, planned *spec.File) error {
 	return reportTrial(c, &trial)
 }
 
-// directorFileBeside returns the director's file in the directory of a specification, as drover init writes them, or the usual one.
-func directorFileBeside(path string) string {
-	beside := filepath.Join(filepath.Dir(path), "director.yaml")
-	if _, err := os.Stat(beside); err == nil {
-		return beside
+// directorFileFor returns the director's file in the directory of a specification, as drover init writes them, or the usual one.
+func directorFileFor(path string) string {
+	own := filepath.Join(filepath.Dir(path), "director.yaml")
+	if _, err := os.Stat(own); err == nil {
+		return own
 	}
 	return "/etc/drover/director.yaml"
 }

@@ -155,7 +155,7 @@ var serverLevel = levelOf(serverKeywords, timers, level{
 	all(switched, "inhibit_on_failure alpha smtp_alert"),
 )
 
-// checkLevel has the keywords of all checks, and connectingLevel those of the checks that send packets.
+// checkLevel has the keywords of all checks, and connectingLevel adds the keywords for connections.
 var (
 	checkLevel = level{
 		"delay_loop": timers["delay_loop"], "delay_before_retry": timers["delay_before_retry"], "warmup": timers["warmup"],

@@ -12,7 +12,7 @@ import (
 type otherHosts struct {
 	named       bool                    // a line has the ID of this host
 	lines       []*statement            // notes for the lines that depend on another ID, or that exclude this host
-	definitions map[string][]*statement // those of them that define a parameter, by its name
+	definitions map[string][]*statement // the lines that define a parameter, by its name
 }
 
 // condition returns a line without its @ID or @^ID; "" if it does not apply to this host.

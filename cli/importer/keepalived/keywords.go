@@ -83,7 +83,7 @@ var globals = merged(map[string]handling{
 	"use_symlink_paths":            exact("symbolic links in paths are not resolved"),
 	"script_user":                  exact("each check and tracker has the user"),
 	"default_interface":            exact("each VIP has the interface"),
-	"enable_script_security":       similar("programs run as the user that each check and tracker names, whoever can change their files"),
+	"enable_script_security":       similar("programs run as the user that each check and tracker names"),
 	"dynamic_interfaces":           exact("a VIP is added as soon as its interface exists"),
 	"rs_init_notifies":             missing(healthEvents),
 	"disable_local_igmp":           missing("the kernel's connection synchronisation joins its multicast group"),

@@ -48,7 +48,7 @@ func InstalledVersion(ctx context.Context) Version {
 // dialect selects the reading of lines that differ between versions.
 type dialect struct{ installed func() Version }
 
-// has reports whether the reading is that of a release, or of a later one.
+// has reports whether the version that applies is at least a release.
 func (d dialect) has(release Version) bool {
 	if v := d.installed(); v != 0 {
 		return v >= release

@@ -12,7 +12,7 @@ import (
 )
 
 // runChecks runs the checks of a specification in the engine of a director, until each real server has a state, which for a failure
-// takes all retries. All probes use the servers' own addresses, because those of the VIP need filters in the kernel.
+// takes all retries. All probes use the servers' own addresses, because probes of the VIP need filters in the kernel.
 func runChecks(ctx context.Context, s *spec.Spec, prober healthcheck.Prober) (health.View, error) {
 	engine := health.New(health.Options{Prober: prober, Log: slog.New(slog.DiscardHandler)})
 	engine.SetLead(true)

@@ -125,7 +125,7 @@ func (n *network) find(a netip.Addr) *address {
 	return nil
 }
 
-// heldGroups returns the groups of which this host has a VIP.
+// heldGroups returns the groups with a VIP on this host.
 func (n *network) heldGroups(f *spec.File) (groups []string) {
 	for _, v := range f.Spec.VIPs {
 		if n.find(v.Prefix.Addr()) != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
-// parse returns a director's file, in which USER stands for the user of the test.
+// parse parses a director's file. It replaces USER by the user of the test.
 func parse(t *testing.T, text string) *spec.File {
 	t.Helper()
 	me, err := user.Current()
