@@ -111,7 +111,7 @@ var stated = map[string]*regexp.Regexp{
 var (
 	unknownInterface = regexp.MustCompile(`interface .* doesn't exist`)
 	// After an invalid address without a {, keepalived applies the following lines to memory that it has not allocated for them.
-	corrupts = regexp.MustCompile(`Invalid (real|virtual) server .*\n.*Missing '\{'`)
+	corrupts = regexp.MustCompile(`(?s)Invalid (real|virtual) server .*Missing '\{'`)
 )
 
 func compareWithDump(r *importer.Result, err error, lines []string, started bool) (verdict string, differences []string) {

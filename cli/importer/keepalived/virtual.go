@@ -49,6 +49,9 @@ func (c *converter) virtualServer(n *Node) {
 		one.Key = *k
 		settle(n, &one.Service)
 		one.Netmask = granularity(n.get("persistence_granularity"), k.Family)
+		if at, again := c.keys[one.Key]; again { // the persistence of the first one decides whether the ports of servers apply
+			one.Flags = c.out.Services[at].Flags
+		}
 		kept := c.servers(n, &one.Service, members)
 		if name := n.get("snmp_name"); name != nil && len(keys) == 1 {
 			one.Name = name.arg(0)
@@ -92,9 +95,6 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 	first := &c.out.Services[at]
 	n.approximate("%s has %s already: its real servers are added to that service, and its other settings are ignored", first.From, s.Key)
 	for i, d := range s.RealServers {
-		if port := importer.ServerPort(d.Port, &first.Service, d.Forward); port != d.Port { // only the first one is persistent
-			d.Port, d.Name = port, d.Addr.String()
-		}
 		var notes importer.Report
 		if i < len(s.Servers) {
 			notes = s.Servers[i]
