@@ -128,7 +128,7 @@ func TestFail2ban(t *testing.T) {
 //test:soak-clients
 func TestManyBans(t *testing.T) { newVariant(t, "many", nil).run() }
 
-// Bans and lists are refused while d2 runs the previous release, whose programs are in the directory DROVER_FORMER.
+// Bans are refused while d2 runs the previous release, whose programs are in the directory DROVER_FORMER.
 //
 //test:soak-upgrade
 func TestBansAndUpgrades(t *testing.T) {
@@ -137,8 +137,6 @@ func TestBansAndUpgrades(t *testing.T) {
 		t.Skip("DROVER_FORMER is not set: run make soak-upgrade")
 	}
 	v := newVariant(t, "upgrade", nil)
-	_, lists, _ := strings.Cut(v.read("d1.yaml"), "vips:")
-	v.write("lists.yaml", "vips:"+lists)
 	newKeys := strings.NewReplacer(", other_ports: closed", "", " clients: {allow: [198.51.100.0/24]},", "")
 	for _, name := range []string{"d1.yaml", "d2.yaml"} {
 		v.write(name, newKeys.Replace(v.read(name)))

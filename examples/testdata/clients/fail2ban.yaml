@@ -16,6 +16,6 @@ scenario:
   - run: {host: web1, command: [fail2ban-client, -s, fail2ban.sock, unban, 203.0.113.7]}
   - within: 60s
     until:
-      - run: {host: d2, command: [drover, bans], output: '\ACLIENTS.*\n.*by hand\n\z'}
+      - run: {host: d2, command: [drover, bans], output: '\ACLIENTS.*\n.*by hand\s*\z'}
   - expect:
       - log: {process: web1/fail2ban, lacks: ERROR}

@@ -5,8 +5,12 @@ processes:
   router: [{name: flood, command: [./flood, $KIND, "$TARGET"], start: manual}]
   customer: [{name: idle, probe: stream, target: "10.0.0.100:7", count: 20, every: 1m, timeout: 1m, start: manual}]
 scenario:
-  - run: {host: d1, command: [drover, service, add, dns, -u, "10.0.0.100:53", -p, "300"]}
-  - run: {host: d1, command: [drover, server, add, dns, 10.0.0.11]}
+  - run: {host: d1, command: [sh, -c, "cat dns.txt >>d1.yaml"]}
+  - run: {host: d2, command: [sh, -c, "cat dns.txt >>d2.yaml"]}
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, list], output: "10.0.0.11:53"}
+      - run: {host: d2, command: [drover, list], output: "10.0.0.11:53"}
   - name: begun
     start: [customer/web, customer/chat, customer/idle]
   - within: 120s
@@ -18,7 +22,8 @@ scenario:
       - run: {host: d1, command: [sh, -c, "drover status || true"], output: '(?s)connection table of d[12] is full.*most are from 198\.18\.'}
   - name: full
     wait: $TIME
-  - run: {host: d1, command: [sh, -c, "drover status; grep MemAvailable /proc/meminfo; time drover top --clients"]}
+  - run: {host: d1, command: [sh, -c, "drover status; grep MemAvailable /proc/meminfo; drover top --clients"]}
+    within: 60s
   - expect:
       - alive: {process: d1/drover}
       - alive: {process: d2/drover}

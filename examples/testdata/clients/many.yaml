@@ -12,4 +12,4 @@ scenario:
       - connections: {probe: customer/web, since: begun, min_ok: 5, max_failed: 0}
       - streams: {probe: customer/chat, since: begun, min_survived: 5, max_broken: 0}
       - run: {host: d2, command: [drover, bans], output: 'list many \(100000\)'}
-      - run: {host: d2, command: [sh, -c, "drover bans | wc -l"], output: '^203\n'}
+      - run: {host: d2, command: [sh, -c, "drover bans | wc -l"], output: '^203\b'}

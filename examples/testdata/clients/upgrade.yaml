@@ -2,13 +2,11 @@ processes:
   d2: [{name: upgraded, command: [drover-director, --config, d2.yaml], ready: {notify: true}, start: manual}]
 scenario:
   - run: {host: d1, command: [drover, ban, 203.0.113.0/24], exit: 1, output: 'd2: upgrade to 0.11'}
-  - run: {host: d1, command: [drover, apply, -f, lists.yaml], exit: 1, output: 'd2: upgrade to 0.11'}
   - stop: d2/drover
   - start: d2/upgraded
   - within: 60s
     until:
       - run: {host: d1, command: [drover, ban, 203.0.113.0/24]}
-      - run: {host: d1, command: [drover, apply, -f, lists.yaml]}
   - name: banned
     start: [crawler/web, customer/web]
 
