@@ -72,6 +72,9 @@ func (c *converter) all(root *Node) {
 			c.virtualServer(n)
 		}
 	}
+	for _, v := range c.instances {
+		c.closeVIPs(v)
+	}
 	c.assignGroups(nodes)
 	if own := slices.Concat(c.roleHooks(), c.mailSink(nodes)); len(own) > 0 {
 		c.out.Director = append([]string{"director:"}, own...)

@@ -175,6 +175,11 @@ func TestDirectives(t *testing.T) {
 		{vrrp, "strict_mode\naccept\nversion 3", "not_translated: []"},
 		{"global_defs {\nvrrp_strict\nvrrp_version 3\n}\n" + vrrp, "accept", "not_translated: []"},
 		{strings.ReplaceAll(vrrp, "192.0.2.10/24", "2001:db8::10/64"), "strict_mode\naccept", "not_translated: []"},
+		{vrrp, "no_accept", "interface: eth0, other_ports: closed}"},
+		{vrrp, "no_accept\naccept", "interface: eth0}"},
+		{vrrp, "no_accept\npriority 255", "interface: eth0}"},
+		{vrrp, "strict_mode", "interface: eth0}"},
+		{vrrp + "\nvirtual_server fwmark 1 {\nreal_server 10.0.0.11 80 {\n}\n}\n", "no_accept", "not translated: no_accept"},
 		{vrrp, "strict_mode off", "not_translated: []"},
 		{vrrp, "priority 255", "priority: 254"},
 	} {

@@ -27,7 +27,6 @@ const (
 	hostNetwork   = "the host's own network configuration has such settings"
 	inNamespace   = "start the director in that namespace: NetworkNamespacePath= in its unit"
 	noMAC         = "VIPs are on the interface itself, with its own MAC address"
-	acceptsAll    = "a director accepts packets to its VIPs that IPVS does not forward"
 	upUntilFailed = "a new server is in service until its first checks have failed"
 )
 
@@ -155,7 +154,6 @@ var vrrpKeywords = merged(map[string]handling{
 	"dont_track_primary":        missing("a director whose VIP is on an interface without carrier is never active"),
 	"virtual_routes":            missing("routes that move with the VIPs are not supported; a role hook can add them"),
 	"virtual_rules":             missing("rules that move with the VIPs are not supported; a role hook can add them"),
-	"no_accept":                 missing(acceptsAll),
 	"vrf":                       missing(inNamespace),
 	"smtp_alert":                exact(sendsMail),
 	"no_virtual_ipaddress":      exact(""),
@@ -168,7 +166,7 @@ var vrrpKeywords = merged(map[string]handling{
 	forAll(exact(lowerAdverts), "garp_lower_prio_delay", "garp_lower_prio_repeat", "lower_prio_no_advert", "higher_prio_send_advert",
 		"owner_ignore_adverts", "down_timer_adverts", "timer_expired_backup", "thread_timer_expired"),
 	forAll(exact(byItself), "garp_master_delay", "garp_master_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_extra_if",
-		"vmac_garp_intvl", "promote_secondaries", "linkbeat_use_polling", "accept", "debug"),
+		"vmac_garp_intvl", "promote_secondaries", "linkbeat_use_polling", "debug"),
 	notifyScripts,
 )
 

@@ -47,7 +47,7 @@ func (c *converter) vrrp(n *Node) {
 		}
 	}
 	if strict := cmp.Or(n.get("strict_mode"), c.globals.get("vrrp_strict")); strict.on() && !c.acceptsStrictly(n) {
-		strict.refuse("it implies no_accept, but " + acceptsAll)
+		strict.refuse("it implies no_accept; if that is intended, give the VIPs other_ports: closed")
 	}
 	v.end = len(c.out.VIPs)
 	if why := c.startProblem(v); why != "" {
@@ -77,7 +77,7 @@ func (c *converter) startProblem(v *instance) string {
 // acceptsStrictly reports whether accept applies to an instance in strict mode. That needs version 3 of VRRP, which IPv6 implies.
 func (c *converter) acceptsStrictly(n *Node) bool {
 	version, vips := cmp.Or(n.get("version"), c.globals.get("vrrp_version")), n.entries("virtual_ipaddress")
-	return n.get("accept") != nil && (version != nil && version.arg(0) == "3" || len(vips) > 0 && strings.Contains(vips[0].Words[0], ":"))
+	return n.find("accept") != nil && (version != nil && version.arg(0) == "3" || len(vips) > 0 && strings.Contains(vips[0].Words[0], ":"))
 }
 
 // isMaster reports whether an instance starts as MASTER, which a later line does not undo.
