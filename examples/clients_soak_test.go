@@ -100,14 +100,6 @@ func TestFloods(t *testing.T) {
 }
 
 //test:soak-clients
-func TestRateLimitsOfTheManual(t *testing.T) {
-	t.Parallel()
-	v := newVariant(t, "rates", nil)
-	v.write("rates.nft", regexp.MustCompile(`(?s)table inet rates \{.*?\n    \}\n`).FindString(filetest.Read(t, "../docs/clients.md")))
-	v.run()
-}
-
-//test:soak-clients
 func TestFail2ban(t *testing.T) {
 	t.Parallel()
 	const token = "0123456789abcdef0123"

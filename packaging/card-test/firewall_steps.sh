@@ -143,3 +143,16 @@ limits_on_new_connections() {
   on d1 "sed 's/shortcut: always/shortcut: true/' d1-director.yaml >next.yaml"
   shows d1 '! drover-director --check --strict --config next.yaml 2>&1 || exit' 'ct state new limit rate over .* Fix: nft insert rule'
 }
+
+# connections CLIENT VIP prints how many of 8 new connections are answered.
+connections() { for _ in $(seq 8); do request "$1" "$2" health -I --connect-timeout 3 2>/dev/null || true; done | grep -c '^HTTP.* 200'; }
+
+# The rules keep the shortcut, and limit each client by itself.
+rates_of_the_manual() {
+  trap clear_rules EXIT
+  set_shortcut true
+  stays_on 'nft -f rates.nft'
+  clear_rules
+  on d1 "sed 's,20/second burst 100,1/hour burst 5,' rates.nft | nft -f -"
+  [ "$(connections $LOW4 $WEB4) $(connections $HIGH4 $WEB4) $(connections $LOW6 $WEB6) $(connections $HIGH6 $WEB6)" = '5 5 5 5' ]
+}

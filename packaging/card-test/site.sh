@@ -24,6 +24,7 @@ write_site() {
   mkdir -p site/bin
   cp "$B"/drover{,-director,-realserver,-distributor} site/bin/
   cp "$IMAGE"/firewalls/* site/
+  sed -n '/^    table inet rates/,/^    }/p' "$here/../../docs/clients.md" >site/rates.nft
   head -c $SIZE /dev/urandom >site/file
   printf '%60000s\n' 'end of page' >site/health # many segments, which cards merge
   (umask 077 && head -c 32 /dev/urandom | base64 >site/cluster.key)
