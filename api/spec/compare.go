@@ -135,11 +135,16 @@ func added(lines []string) []string {
 func compareService(old, next *Service) (lines []string) {
 	a, b := *old, *next
 	a.RealServers, b.RealServers, a.DrainedMembers, b.DrainedMembers = nil, nil, nil, nil
+	a.Members, b.Members = nil, nil
 	if !a.Equal(&b) {
 		lines = appendDifferences(nil, next.Name+": ", "checks of "+next.Name, a.settings(old), b.settings(next))
 	}
 	lines = appendDifferences(lines, next.Name+": real server: ", "drained members of "+next.Name,
 		old.drainedMemberLines(DrainPolicy{}), next.drainedMemberLines(DrainPolicy{}))
+	if !slices.Equal(old.Members, next.Members) {
+		lines = appendDifferences(lines, next.Name+": member: ", "members of "+next.Name,
+			old.memberLines(DrainPolicy{}), next.memberLines(DrainPolicy{}))
+	}
 	a.RealServers, b.RealServers = old.RealServers, next.RealServers
 	if a.Port == b.Port {
 		a.RealServers, b.RealServers = listdiff.Trim(a.RealServers, b.RealServers)

@@ -50,7 +50,7 @@ func TestCompareSettings(t *testing.T) {
 func TestCompareIsComplete(t *testing.T) {
 	// Everywhere follows from the VIP, which is shown.
 	known := []string{"Name", "Service", "Pool", "Checks", "Health", "Drain", "Adaptive", "RealServers", "Everywhere"}
-	known = append(known, "Ports", "Tunnel", "MinServers", "DrainedMembers", "TimingOmitted", "Clients")
+	known = append(known, "Ports", "Tunnel", "MinServers", "DrainedMembers", "TimingOmitted", "Shares", "Members", "OneBackup", "Clients")
 	for i, typ := 0, reflect.TypeFor[Service](); i < typ.NumField(); i++ {
 		if name := typ.Field(i).Name; !slices.Contains(known, name) {
 			t.Errorf("%s: does Compare include it?", name)

@@ -46,6 +46,8 @@ type Drain struct {
 	On bool
 	// ByAgent is set if only the agent of the server has requested the drain. Files cannot contain it.
 	ByAgent bool
+	// Self is set if the host of the server has requested the drain with a command, so that it may also end it.
+	Self bool
 	// Since is when the drain was requested, in whole seconds of UTC; if zero, it starts when a director first sees it. With this time, a
 	// director that learns of the drain late uses the same deadline.
 	Since time.Time
@@ -59,6 +61,7 @@ type rawDrain struct {
 	Deadline conf.Value `yaml:"deadline"`
 	Then     conf.Value `yaml:"then"`
 	Settle   conf.Value `yaml:"settle"`
+	Self     conf.Value `yaml:"self"`
 }
 
 // readPolicy reads the options of a policy, with def as the default.
@@ -83,6 +86,9 @@ func (s *serviceReader) drain() {
 	if raw.V.Since.Set {
 		r.Errorf(raw.V.Since.Pos, "since", "is only allowed for a real server: a service as a whole is not drained")
 	}
+	if raw.V.Self.Set {
+		r.Errorf(raw.V.Self.Pos, "self", "is only allowed for a real server: a service as a whole is not drained")
+	}
 	s.svc.Drain = readPolicy(r, &raw.V, DrainPolicy{})
 }
 
@@ -98,6 +104,7 @@ func readDrain(r *conf.Reader, v conf.At[rawDrain], def DrainPolicy) (d Drain) {
 	}
 	r = r.In("drain")
 	d.On, d.DrainPolicy = true, readPolicy(r, &v.V, def)
+	d.Self = r.Bool(v.V.Self, "self", false)
 	if v.V.Since.Set {
 		t, err := time.Parse(time.RFC3339, v.V.Since.Text)
 		if err != nil {
@@ -127,6 +134,9 @@ func (d *Drain) text(def DrainPolicy) string {
 	var out []string
 	if !d.Since.IsZero() {
 		out = append(out, fmt.Sprintf("since: %q", d.Since.UTC().Format(time.RFC3339)))
+	}
+	if d.Self {
+		out = append(out, "self: true")
 	}
 	if out = append(out, d.fields(def)...); out == nil {
 		return "true"

@@ -31,6 +31,9 @@ func (s *Service) Equal(o *Service) bool {
 	if s.omitsTiming() != o.omitsTiming() || !s.Clients.Equal(&o.Clients) {
 		return false
 	}
+	if s.OneBackup != o.OneBackup || !slices.Equal(s.Shares, o.Shares) || !slices.Equal(s.Members, o.Members) {
+		return false
+	}
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
 		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain &&
 		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere && slices.Equal(s.DrainedMembers, o.DrainedMembers) &&
@@ -47,6 +50,7 @@ func (s *Spec) Clone() Spec {
 		c.Services[i].Checks = slices.Clone(c.Services[i].Checks)
 		c.Services[i].RealServers = slices.Clone(c.Services[i].RealServers)
 		c.Services[i].DrainedMembers = slices.Clone(c.Services[i].DrainedMembers)
+		c.Services[i].Shares, c.Services[i].Members = slices.Clone(c.Services[i].Shares), slices.Clone(c.Services[i].Members)
 	}
 	return c
 }

@@ -130,6 +130,12 @@ func (w *writer) spec(s *Spec) {
 	}
 	w.sources(s.Sources)
 	w.distribution(&s.Distribution)
+	if len(s.Distribution.SelfDrained) > 0 {
+		w.line(0, "self_drained:")
+	}
+	for _, name := range s.Distribution.SelfDrained {
+		w.line(1, "- %s", conf.FormatText(name))
+	}
 }
 
 type writer struct {
@@ -210,7 +216,7 @@ func (w *writer) service(s *Service) {
 		field("tunnel: %s", t)
 	}
 	if s.Pool != "" {
-		field("pool: %s", conf.FormatText(s.Pool))
+		field("pool: %s", s.poolText())
 	}
 	if s.MinServers > 0 {
 		field("min_servers: %d", s.MinServers)
@@ -218,6 +224,12 @@ func (w *writer) service(s *Service) {
 	w.checks(s)
 	if f := s.Drain.fields(DrainPolicy{}); f != nil {
 		field("drain: {%s}", strings.Join(f, ", "))
+	}
+	if s.OneBackup {
+		field("backups: one")
+	}
+	if len(s.Members) > 0 {
+		field("members: [%s]", strings.Join(s.memberLines(s.Drain), ", "))
 	}
 	if len(s.DrainedMembers) > 0 {
 		field("drained_members: [%s]", strings.Join(s.drainedMemberLines(s.Drain), ", "))
@@ -318,6 +330,9 @@ func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, de
 	}
 	if t := (tunnel{d.TunnelType, d.TunnelPort, d.TunnelFlags}); t != def && d.Forward == ipvs.Tunnel {
 		add("tunnel", t.String())
+	}
+	if d.Backup {
+		add("backup", "true")
 	}
 	if d.Drain.On {
 		add("drain", d.Drain.text(drain))

@@ -27,11 +27,27 @@ func (s *Service) MemberDrain(name string) Drain {
 			return m.Drain
 		}
 	}
-	return Drain{}
+	return s.Member(name).Drain
 }
 
-// SetMemberDrain starts or changes the drain of a node. The zero value ends it.
+// MemberDrains returns the drains in DrainedMembers and in Members.
+func (s *Service) MemberDrains() []MemberDrain {
+	out := slices.Clone(s.DrainedMembers)
+	for _, m := range s.Members {
+		if m.Drain.On {
+			out = append(out, MemberDrain{m.Name, m.Drain})
+		}
+	}
+	return out
+}
+
+// SetMemberDrain starts or changes the drain of a node. The zero value ends it. A new drain is added to DrainedMembers.
 func (s *Service) SetMemberDrain(name string, d Drain) {
+	if m := s.Member(name); m.Drain.On {
+		m.Drain = d
+		s.SetMember(m)
+		return
+	}
 	switch i := slices.IndexFunc(s.DrainedMembers, func(m MemberDrain) bool { return m.Name == name }); {
 	case i >= 0 && d.On:
 		s.DrainedMembers[i].Drain = d
@@ -55,6 +71,8 @@ func (s *serviceReader) drainedMembers() {
 		case !r.Required(name, "name", raw.Pos):
 		case !clusterconf.ValidName(name.Text):
 			r.Errorf(name.Pos, "name", "%q must be %s", name.Text, clusterconf.NameRule)
+		case s.svc.Member(name.Text).Drain.On:
+			r.Errorf(name.Pos, "name", "%q is also drained in members: remove one of the two drains", name.Text)
 		case s.svc.MemberDrain(name.Text).On:
 			r.Errorf(name.Pos, "name", "%q is listed twice", name.Text)
 		default:

@@ -24,7 +24,7 @@ type Member struct {
 func (s *Spec) Pools() map[string][]netip.Addr {
 	pools := make(map[string][]netip.Addr)
 	for i := range s.Services {
-		if p := s.Services[i].Pool; p != "" {
+		for _, p := range s.Services[i].PoolNames() {
 			pools[p] = append(pools[p], s.Services[i].VIP())
 		}
 	}
@@ -44,7 +44,10 @@ func (s *Spec) UncheckedPoolServices() map[string][]string { return s.poolServic
 func (s *Spec) poolServices(checked bool) map[string][]string {
 	pools := make(map[string][]string)
 	for i := range s.Services {
-		if p := s.Services[i].Pool; p != "" && (len(s.Services[i].Checks) > 0) == checked {
+		if (len(s.Services[i].Checks) > 0) != checked {
+			continue
+		}
+		for _, p := range s.Services[i].PoolNames() {
 			pools[p] = append(pools[p], s.Services[i].ListenerKey())
 		}
 	}
@@ -84,7 +87,7 @@ func (s *Spec) ExpandClosed(members []Member, closed map[string][]string) Spec {
 	return out
 }
 
-// addMembers adds the members of its pool to s, without modifying the lists that it shares. Their VIPs must be sorted.
+// addMembers adds the members of its pools to s, without modifying the lists that it shares. Their VIPs must be sorted.
 func (s *Service) addMembers(members []Member, closedBy map[string][]string) {
 	s.Checks, s.RealServers = slices.Clone(s.Checks), slices.Clone(s.RealServers)
 	unchecked := len(s.Checks) == 0
@@ -96,35 +99,50 @@ func (s *Service) addMembers(members []Member, closedBy map[string][]string) {
 		names[s.RealServers[j].Name] = true
 		indexes[s.RealServers[j].Addr] = j
 	}
+	settings := s.membersByName()
+	var numbers map[string]uint8
+	if len(s.Shares) > 0 {
+		numbers = s.assignPools(members)
+	}
 	for _, m := range members {
-		to, usable := s.memberDestination(&m, members)
-		if m.Pool != s.Pool || !usable {
+		if !s.HasPool(m.Pool) {
 			continue
 		}
+		to, usable := s.memberDestination(&m, members)
+		if !usable {
+			continue
+		}
+		own := settings[m.Name]
 		j, taken := indexes[to.Addr]
 		closed := unchecked && len(closedBy[m.Name]) > 0 && slices.Contains(closedBy[m.Name], s.ListenerKey())
 		if taken && j < listed && !s.RealServers[j].Drain.On {
 			s.RealServers[j].Closed = closed
-			s.RealServers[j].Drain = s.drainOf(&m)
+			s.RealServers[j].Drain = s.drainOf(&m, own.Drain)
 		}
 		_, ready := slices.BinarySearchFunc(m.VIPs, s.VIP(), netip.Addr.Compare)
 		if taken || !ready || m.Remembered && !verifies {
 			continue
 		}
 		indexes[to.Addr] = len(s.RealServers)
-		d := RealServer{Name: m.Name, Destination: to, Drain: s.drainOf(&m), Remembered: m.Remembered, Closed: closed}
+		d := RealServer{Name: m.Name, Destination: to, Drain: s.drainOf(&m, own.Drain), Remembered: m.Remembered, Closed: closed,
+			Backup: own.Backup, PoolNumber: numbers[m.Name]}
 		if names[d.Name] {
 			d.Name = to.Addr.String()
 		}
 		names[d.Name] = true
-		d.Weight = m.Weight
+		d.Weight, d.Upper, d.Lower = m.Weight, own.Upper, own.Lower
+		if own.HasWeight {
+			d.Weight = own.Weight
+		}
+		if share, ok := s.ShareOf(&d); ok && share.Percent == 0 {
+			d.Weight, d.ZeroShare = 0, d.Weight > 0
+		}
 		s.RealServers = append(s.RealServers, d)
 	}
 }
 
-// drainOf returns the drain of a member in s. An operator's drain takes precedence over the agent's.
-func (s *Service) drainOf(m *Member) Drain {
-	d := s.MemberDrain(m.Name)
+// drainOf returns the drain of a member in s. d, the operator's drain, takes precedence over the agent's.
+func (s *Service) drainOf(m *Member, d Drain) Drain {
 	if !d.On && m.Drain.On {
 		d = m.Drain
 		d.ByAgent, d.Remove, d.Settle = true, s.Drain.Remove, s.Drain.Settle

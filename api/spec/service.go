@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/conf"
-	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -141,9 +140,12 @@ func (s *serviceReader) read() {
 	s.svc.MinServers = int(s.r.Int(s.raw.MinServers, "min_servers", 0, math.MaxUint16, 0))
 	s.checks()
 	s.drain()
+	s.members()
 	s.drainedMembers()
 	s.adaptive()
+	s.svc.OneBackup = conf.OneOf(s.r, s.raw.Backups, "backups", "all", "all", "one") == "one"
 	s.servers()
+	s.checkShares()
 }
 
 // byOwnMark reports whether the user's firewall rules select the packets of the service.
@@ -396,19 +398,20 @@ func readTunnel(r *conf.Reader, v conf.At[rawTunnel], def tunnel) (t tunnel, ok 
 	return t, ok
 }
 
-// pool reads the name of a pool. Pools require direct routing or tunnels, because their members have the VIPs.
+// pool reads the pools of the service. Pools require direct routing or tunnels, because their members have the VIPs.
 func (s *serviceReader) pool() {
 	v := s.raw.Pool
-	switch {
-	case !v.Set:
-	case !clusterconf.ValidName(v.Text):
-		s.r.Errorf(v.Pos, "pool", "%q must be %s", v.Text, clusterconf.NameRule)
+	if !v.Set {
+		return
+	}
+	switch shares := s.shares(); {
+	case shares == nil:
 	case s.byOwnMark():
 		s.r.Errorf(v.Pos, "pool", "requires a service with an address, because the VIPs of an fwmark are unknown")
 	case s.forwardOK && s.forward == ipvs.Masq:
 		s.r.Errorf(v.Pos, "pool", "requires forwarding: direct or tunnel, not %s", forwardName(s.forward))
 	default:
-		s.svc.Pool = strings.Clone(v.Text)
+		s.svc.SetShares(shares)
 		if t := s.tunnel; s.forward == ipvs.Tunnel {
 			s.svc.Tunnel = Tunnel{On: true, Type: t.typ, Port: t.port, Flags: t.flags}
 		}
@@ -426,7 +429,8 @@ func (s *serviceReader) servers() {
 		return
 	}
 	at := s.raw.Scheduler.Pos
-	if sch := s.svc.Scheduler; (sch == "mh" || sch == "sh") && read.refuses && s.svc.Flags&ipvs.Sched1 == 0 {
+	limited := read.refuses || slices.ContainsFunc(s.svc.Members, func(m MemberSettings) bool { return m.Upper != 0 })
+	if sch := s.svc.Scheduler; (sch == "mh" || sch == "sh") && limited && s.svc.Flags&ipvs.Sched1 == 0 {
 		s.warn(at, s.place, "scheduler %s drops connections of clients whose server is above its upper_threshold: set "+
 			"scheduler_flags: [%s-fallback]", sch, sch)
 	}
@@ -498,30 +502,12 @@ func (s *serviceReader) server(r *conf.Reader, raw *rawServer, pos conf.Pos) (d 
 		d.Addr = hostAddr(r, raw.Address)
 	}
 	ok = ok && d.Addr.IsValid()
-	number := func(v conf.Value, field string, hi, def int64) (uint32, bool) {
-		n := r.Int(v, field, 0, hi, -1)
-		if n >= 0 {
-			return uint32(n), true
-		}
-		return uint32(def), !v.Set
-	}
-	var weightOK, upperOK, lowerOK bool
-	d.Weight, weightOK = number(raw.Weight, "weight", math.MaxUint16, 1)
-	if v := raw.UpperThreshold; !v.Set && v.Pos != (conf.Pos{}) { // a field of type EmptyKeys would make rawServer incomparable
-		r.RejectEmpty(conf.EmptyKeys{"upper_threshold": v.Pos}, "upper_threshold")
-	}
-	d.Upper, upperOK = number(raw.UpperThreshold, "upper_threshold", maxThreshold, 0)
-	d.Lower, lowerOK = number(raw.LowerThreshold, "lower_threshold", maxThreshold, 0)
-	ok = ok && weightOK && upperOK && lowerOK
-	if upperOK && lowerOK && d.Lower > d.Upper {
-		ok = false
-		if raw.UpperThreshold.Set {
-			r.Errorf(raw.LowerThreshold.Pos, "lower_threshold", "%d is above the upper_threshold: must be between 0 and %d", d.Lower, d.Upper)
-		} else {
-			r.Errorf(raw.LowerThreshold.Pos, "lower_threshold", "%d needs an upper_threshold: must be 0 without one", d.Lower)
-		}
-	}
+	var weightOK, thresholdsOK bool
+	d.Weight, weightOK = readNumber(r, raw.Weight, "weight", math.MaxUint16, 1)
+	d.Upper, d.Lower, thresholdsOK = readThresholds(r, raw.UpperThreshold, raw.LowerThreshold)
+	ok = ok && weightOK && thresholdsOK
 
+	d.Backup = s.backup(r, raw.Backup)
 	d.Drain = readDrain(r, raw.Drain, s.svc.Drain)
 
 	f, forwardOK := s.forwarding(r, raw.Forwarding, s.forward, s.forwardOK)
@@ -563,6 +549,33 @@ func (s *serviceReader) server(r *conf.Reader, raw *rawServer, pos conf.Pos) (d 
 		}
 	}
 	return d, ok
+}
+
+// readNumber reads a number from 0 to hi; ok is false if it is invalid.
+func readNumber(r *conf.Reader, v conf.Value, field string, hi int64, def uint32) (_ uint32, ok bool) {
+	if n := r.Int(v, field, 0, hi, -1); n >= 0 {
+		return uint32(n), true
+	}
+	return def, !v.Set
+}
+
+// readThresholds reads the limits of a server's connections; ok is false if they are invalid.
+func readThresholds(r *conf.Reader, rawUpper, rawLower conf.Value) (upper, lower uint32, ok bool) {
+	if !rawUpper.Set && rawUpper.Pos != (conf.Pos{}) { // a field of type EmptyKeys would make rawServer incomparable
+		r.RejectEmpty(conf.EmptyKeys{"upper_threshold": rawUpper.Pos}, "upper_threshold")
+	}
+	upper, upperOK := readNumber(r, rawUpper, "upper_threshold", maxThreshold, 0)
+	lower, lowerOK := readNumber(r, rawLower, "lower_threshold", maxThreshold, 0)
+	switch {
+	case !upperOK || !lowerOK:
+	case lower <= upper:
+		ok = true
+	case rawUpper.Set:
+		r.Errorf(rawLower.Pos, "lower_threshold", "%d is above the upper_threshold: must be between 0 and %d", lower, upper)
+	default:
+		r.Errorf(rawLower.Pos, "lower_threshold", "%d needs an upper_threshold: must be 0 without one", lower)
+	}
+	return upper, lower, ok
 }
 
 // translates returns why a port that differs from the service's port would be ignored, or "".

@@ -17,9 +17,10 @@ type serverList struct {
 
 // serverListKey has a list as written, and everything in a service that its real servers depend on, except its address and port.
 type serverListKey struct {
-	first  *conf.At[rawServer] // the same for all aliases of a long list
-	family ipvs.Family
-	drain  DrainPolicy
+	first   *conf.At[rawServer] // the same for all aliases of a long list
+	family  ipvs.Family
+	drain   DrainPolicy
+	checked bool // backup servers need checks
 }
 
 // sharedServers is like readServers, but reads a list only once if services of a source refer to it with aliases.
@@ -28,7 +29,7 @@ func (s *serviceReader) sharedServers(raw []conf.At[rawServer]) serverList {
 	if s.lists == nil || len(raw) == 0 || !plain {
 		return s.readServers(raw)
 	}
-	key := serverListKey{&raw[0], s.svc.Family, s.svc.Drain}
+	key := serverListKey{&raw[0], s.svc.Family, s.svc.Drain, len(s.raw.Checks.V) > 0}
 	known, ok := s.lists[key]
 	if !ok {
 		known = s.readServers(raw)

@@ -23,6 +23,9 @@ func (s *serviceReader) sorry(r *conf.Reader, raw *conf.At[rawServer]) ipvs.Dest
 	if d.Drain.On {
 		in.Errorf(raw.V.Drain.Pos, "drain", "is only for real servers: remove the sorry server instead")
 	}
+	if raw.V.Backup.Set {
+		in.Errorf(raw.V.Backup.Pos, "backup", "is only for real servers: list this server in real_servers instead")
+	}
 	if ok && d.Weight == 0 {
 		in.Errorf(raw.V.Weight.Pos, "weight", "0 would disable it: must be between 1 and 65535")
 	}

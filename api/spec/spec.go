@@ -80,7 +80,7 @@ type Service struct {
 	Clients Clients
 	// Tunnel is the encapsulation for the members of Pool.
 	Tunnel Tunnel
-	// Pool is a pool whose members are added to RealServers; "" for none.
+	// Pool is a pool whose members are added to RealServers; "" for none. With Shares, it is the first of them.
 	Pool        string
 	Checks      []Check // all must pass; without checks, every real server counts as up
 	Health      Health
@@ -93,6 +93,12 @@ type Service struct {
 	MinServers int
 	// DrainedMembers has the members of Pool that an operator has drained, whether or not they are running.
 	DrainedMembers []MemberDrain
+	// Shares has the pools if there are several. Their percentages add up to 100. Use [Service.SetShares] to change them.
+	Shares []Share
+	// Members has the settings of members of its pools, whether or not they are running.
+	Members []MemberSettings
+	// OneBackup is set if only the first available backup server gets clients.
+	OneBackup bool
 	// TimingOmitted is set if the file has checks, but none of interval, fast_interval and fall. It only matters for a persistent
 	// service; see [Service.ToleratesShortFaults].
 	TimingOmitted bool
@@ -107,7 +113,13 @@ type RealServer struct {
 	ipvs.Destination
 	Remembered bool // see [Member]; files cannot contain it
 	Closed     bool // see [Spec.ExpandClosed]; files cannot contain it
-	Drain      Drain
+	// Backup is set if it only gets clients while no other server is healthy.
+	Backup bool
+	// PoolNumber is the position of a member's pool in [Service].Shares, from 1; 0 without shares. Files cannot contain it.
+	PoolNumber uint8
+	// ZeroShare is set if it only has weight 0 because its pool has no share. Files cannot contain it.
+	ZeroShare bool
+	Drain     Drain
 }
 
 // Ownership defines which services in the kernel's table a director may delete.

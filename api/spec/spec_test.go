@@ -206,10 +206,13 @@ func TestEqualAndCloneCoverEveryField(t *testing.T) {
 	}
 	full.Services[0].Addr = netip.MustParseAddr("192.0.2.1")
 	full.Services[0].SetMemberDrain("a", Drain{On: true})
+	full.Services[0].SetMember(MemberSettings{Name: "b", Backup: true})
+	full.Services[0].SetShares([]Share{{"blue", 95}, {"green", 5}})
 	full.Sources = []Source{{Name: "s", Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.128/26")}}}
-	full.Distribution = Distribution{Listeners: []string{"a"}, Pools: []string{"b"}, Routes: []string{"c"}, Drained: []string{"d"}}
 	prefixes := func() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")} }
 	full.NeverBan, full.Services[0].Clients.Allow, full.Services[0].Clients.Deny = prefixes(), prefixes(), prefixes()
+	full.Distribution = Distribution{Listeners: []string{"a"}, Pools: []string{"b"}, Routes: []string{"c"}, Drained: []string{"d"},
+		SelfDrained: []string{"d"}}
 	original := full.Clone()
 	if !full.Equal(&original) {
 		t.Fatal("a clone is not equal")

@@ -48,7 +48,7 @@ func (rd *reader) tickets(raw *rawFile) {
 		switch {
 		case !clusterconf.ValidName(t.Pool):
 			r.Errorf(v.Pool.Pos, "pool", "%q must be %s", t.Pool, clusterconf.NameRule)
-		case !slices.ContainsFunc(rd.file.Spec.Services, func(s Service) bool { return s.Pool == t.Pool }):
+		case !slices.ContainsFunc(rd.file.Spec.Services, func(s Service) bool { return s.HasPool(t.Pool) }):
 			rd.warn(v.Pool.Pos, label("tickets", i, v.Pool), "no service has the pool %q", t.Pool)
 		}
 		t.Rotate = r.Duration(v.Rotate, "rotate", tickets.MinRotate, tickets.MaxRotate, tickets.DefaultRotate)

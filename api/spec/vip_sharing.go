@@ -61,7 +61,7 @@ func (s *Service) hasSameHosts(o *Service) bool {
 		}
 		return set
 	}
-	return s.Pool == o.Pool && maps.Equal(hosts(s), hosts(o))
+	return s.SamePools(o) && maps.Equal(hosts(s), hosts(o))
 }
 
 // serversHaveVIP reports whether any real server of s has the VIP, as all do that are not behind NAT.

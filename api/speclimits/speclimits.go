@@ -62,7 +62,11 @@ func sizes(s *spec.Spec) (holding, director int) {
 	counted := make(map[path]bool)
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if p := (path{svc.Pool, svc.VIP(), svc.Tunnel}); p.pool != "" && p.tunnel.On && !counted[p] {
+		for _, pool := range svc.PoolNames() {
+			p := path{pool, svc.VIP(), svc.Tunnel}
+			if !p.tunnel.On || counted[p] {
+				continue
+			}
 			counted[p] = true
 			director += gossip.Size(gossip.Tunnel{VIP: p.vip, Type: p.tunnel.String(), Port: p.tunnel.Port})
 			if p.tunnel.Flags != 0 {

@@ -106,7 +106,8 @@ func (r ServerRef) find(svc *spec.Service) (int, error) {
 		return i, nil
 	}
 	if len(svc.RealServers) == 0 && svc.Pool != "" {
-		return -1, fmt.Errorf("service %q lists no real servers: it uses the members of pool %s", svc.Name, svc.Pool)
+		return -1, fmt.Errorf("service %q lists no real servers: it uses the members of pool %s", svc.Name,
+			strings.Join(svc.PoolNames(), " and "))
 	}
 	names := make([]string, len(svc.RealServers))
 	for i := range svc.RealServers {
@@ -239,10 +240,12 @@ func DeleteServer(r Ref, server ServerRef) Change {
 	})
 }
 
-// EndMemberDrains ends the drains of a node in all pools. The drain of a server that a pool of distributors lists under that name stays.
-func EndMemberDrains(name string) Change {
+// ForgetMember removes the settings and the drains of a node in all pools. The drain of a server that a pool of distributors lists under
+// that name stays.
+func ForgetMember(name string) Change {
 	return func(s *spec.Spec) error {
 		for i := range s.Services {
+			s.Services[i].SetMember(spec.MemberSettings{Name: name})
 			s.Services[i].SetMemberDrain(name, spec.Drain{})
 		}
 		if d := &s.Distribution; !d.Lists(name) {

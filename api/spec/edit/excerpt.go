@@ -34,7 +34,7 @@ func (p *patcher) excerptOf(tree ast.Node, old, want *spec.Spec) *excerpt {
 	out := new(excerpt)
 	for i := range old.Services {
 		o, w := &old.Services[i], &want.Services[i]
-		if o.Key != w.Key || o.Name != w.Name || o.Pool != w.Pool {
+		if o.Key != w.Key || o.Name != w.Name || !o.SamePools(w) {
 			return nil // others may refer to it
 		}
 		if i == len(old.Services)-1 || !o.Equal(w) { // the end of the last service is unknown

@@ -16,7 +16,7 @@ func Merge(base, edited, file *spec.Spec) (*spec.Spec, error) {
 	merged := merge(reflect.ValueOf(*base), reflect.ValueOf(*edited), reflect.ValueOf(*file)).Interface().(spec.Spec)
 	read, err := spec.ParseSpec("", merged.Format())
 	if err != nil {
-		return file, complaint(err)
+		return file, WithoutLines(err)
 	}
 	return &read.Spec, nil
 }
