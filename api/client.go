@@ -18,7 +18,7 @@ import (
 // MaxSpec limits the size of a replicated specification, in bytes: about 150,000 real servers.
 const MaxSpec = 8 << 20
 
-// AgentSocket is the socket of a real server's agent, for its status and, on a voter, for restart requests.
+// AgentSocket is the socket of a real server's agent, for its status, its host's drains and, on a voter, restart requests.
 const AgentSocket = "/run/drover/realserver.sock"
 
 // Daemon returns the name of the daemon that listens on a socket: the director, unless it is the default socket of another one.

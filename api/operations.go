@@ -23,7 +23,7 @@ var (
 	GetAgentStatus       = route[RealServer]("getStatus", "GET /v1/status")
 )
 
-// The routes of directors and distributors.
+// The routes of directors and distributors. An agent has those for services and drains, limited to its own host.
 var (
 	GetServices      = route[*Services]("getServices", "GET /v1/services")
 	GetChecks        = route[[]healthcheck.Report]("getChecks", "GET /v1/checks")
@@ -44,6 +44,7 @@ var (
 	GetVersion         = route[*Entry]("getVersion", "GET /v1/history/{version}")
 	RestoreVersion     = withBody[Rollback, *admin.Changed]("rollBack", "POST /v1/history/{version}/rollback")
 	RollBackChange     = withBody[admin.Revert, *admin.Changed]("rollBackChange", "POST /v1/rollback")
+	ShiftShares        = withBody[Shift, *admin.Changed]("shiftShares", "POST /v1/services/shares")
 	GetVerifications   = route[[]admin.Verification]("getVerifications", "GET /v1/verifications")
 )
 

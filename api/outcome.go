@@ -30,7 +30,7 @@ func Lineage(history []Entry) []Entry {
 // isChange reports whether the body of a request changes the specification.
 func isChange(body any) bool {
 	switch body.(type) {
-	case admin.Change, Rollback, admin.Revert, admin.ServerDrain:
+	case admin.Change, Rollback, admin.Revert, admin.ServerDrain, Shift:
 		return !isDryRun(body)
 	}
 	return false
@@ -46,6 +46,8 @@ func isDryRun(body any) bool {
 	case Rollback:
 		return c.DryRun
 	case admin.ServerDrain:
+		return c.DryRun
+	case Shift:
 		return c.DryRun
 	case DrainRequest:
 		return c.DryRun

@@ -12,6 +12,8 @@ const (
 	ReasonImpaired    = "impaired"    // the network has a problem that does not affect clients yet
 	ReasonUnmonitored = "unmonitored" // the server's agent is unreachable, and no check shows whether the server works
 	ReasonIdle        = "idle"        // a check assigns the server weight 0, or it is a replica of a single writer
+	ReasonReserve     = "reserve"     // the server is a backup that is not needed, or its pool has a share of 0
+	ReasonBackup      = "backup"      // backup servers get the clients of the service
 	ReasonOtherRole   = "other_role"  // a check selects a role, and the server has another one
 	ReasonLeft        = "left"        // the server's agent has left the cluster
 	ReasonDrained     = "drained"     // a command has drained the server in the pools of distributors

@@ -48,7 +48,11 @@ func (r *Report) add(state, text string) {
 // AddServer adds a real server of a service or pool.
 func (r *Report) AddServer(svc *api.Service, x *api.Server) {
 	name := svc.Name + "/" + x.Name
-	switch {
+	switch reserve := api.ReasonWith(x.Reasons, api.ReasonReserve); {
+	case reserve != nil && x.Health != "down" && x.Health != "unknown": // it is as available as it is meant to be
+		r.undrained = append(r.undrained, undrained{svc, name + " " + reserve.Text, true})
+	case reserve != nil:
+		r.undrained = append(r.undrained, undrained{svc, name + " is not in service: " + cmp.Or(x.Failure, "it has no check result yet"), false})
 	case x.Drain != nil:
 		r.add(x.Drain.State, name+" "+x.Drain.Predicate())
 		r.Services = append(r.Services, svc)
@@ -109,12 +113,12 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 
 // withRequested corrects the state of a real server whose requested drain has not reached the reconcile loop yet.
 func withRequested(x *api.Server, requested spec.Drain) *api.Server {
-	current := x.Drain != nil && (x.Drain.State != admin.Expired || !extends(requested, x.Drain))
+	current := x.Drain != nil && !x.Has(api.ReasonReserve) && (x.Drain.State != admin.Expired || !extends(requested, x.Drain))
 	if !requested.On || current {
 		return x
 	}
 	out := *x
-	out.Drain = &api.Drain{State: admin.Draining, Text: "the director has not counted its connections yet"}
+	out.Reasons, out.Drain = nil, &api.Drain{State: admin.Draining, Text: "the director has not counted its connections yet"}
 	return &out
 }
 

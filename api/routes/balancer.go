@@ -81,7 +81,7 @@ func OfBalancer(b Balancer) Table {
 
 // InScope reports whether u, which may be nil, may see and drain a service or a pool.
 func InScope(u *access.User, s *api.Service) bool {
-	return u == nil || u.CoversService(s.Name, s.Pool)
+	return u == nil || u.CoversService(s.Name, s.PoolNames()...)
 }
 
 // visibleServices returns the services and pools in the scope of the user.

@@ -109,7 +109,7 @@ func DecodeBody(r *http.Request, out any) error {
 // The older routes of a director's socket have always ignored them.
 func isStrict(body any) bool {
 	switch body.(type) {
-	case *admin.ServerDrain, *admin.Revert, *api.DrainRequest, *api.RetryOrders, *api.BanRequest, *api.UnbanRequest:
+	case *admin.ServerDrain, *admin.Revert, *api.DrainRequest, *api.RetryOrders, *api.Shift, *api.BanRequest, *api.UnbanRequest:
 		return true
 	}
 	return false

@@ -69,7 +69,7 @@ type Tally struct {
 
 // Add evaluates the next service.
 func (t *Tally) Add(svc *api.Service) {
-	r, serves, serving := &t.report, Serves(svc), svc.Count(api.Serving)
+	r, serves := &t.report, Serves(svc)
 	t.endpoints = append(t.endpoints, svc.Service)
 	t.servers.add(svc)
 	if serves {
@@ -83,10 +83,12 @@ func (t *Tally) Add(svc *api.Service) {
 			Fix: why.Change})
 	}
 	t.addPaths(svc)
-	if down := t.addFailures(svc, serves); !down && lacksRedundancy(serving, len(svc.Servers)-svc.Count(api.Idle), svc.MinServers) {
-		r.add(problem.NoRedundancy, problem.Details{Service: svc.Name, Subject: drainSubject(svc.Count(api.Withdrawn) > 0),
-			Text: shortage("service "+svc.Name, serving, len(svc.Servers), svc.MinServers),
-			Fix:  undrainOf(svc)})
+	down := t.addFailures(svc, serves)
+	if why := api.ReasonWith(svc.Reasons, api.ReasonBackup); why != nil && serves {
+		r.add(problem.BackupInUse, problem.Details{Service: svc.Name, Text: "service " + svc.Name + " runs on its backup servers",
+			Cause: "no other real server is available", Fix: cmp.Or(undrainOf(svc), restoreServers(svc.Name))})
+	} else if !down {
+		r.addShortage(svc)
 	}
 }
 

@@ -12,6 +12,7 @@ type Change struct {
 	Force       bool   `json:"force,omitempty" doc:"Permit used VIPs, conflicts with sources, and keys that a node may lack."`
 	KeepDrains  bool   `json:"keep_drains,omitempty" doc:"Carry the drains that commands have started over into content."`
 	AllowOutage bool   `json:"allow_outage,omitempty" doc:"Override min_servers."`
+	AllowAbsent bool   `json:"allow_absent,omitempty" doc:"Permit settings for members that have yet to join their pools."`
 	// The following fields only apply to PUT /v1/spec.
 	AllowRejection bool    `json:"allow_rejection,omitempty" doc:"Store the specification even if distributors or agents would reject it."`
 	VerifySeconds  float64 `json:"verify_seconds,omitempty" doc:"How long to watch clients; a change that harms them is undone."`
@@ -37,6 +38,8 @@ type Changed struct {
 	KeptDrains []string `json:"kept_drains,omitempty"`
 	// Outages has the services and pools that the change leaves without enough real servers.
 	Outages []string `json:"outages,omitempty"`
+	// Shares has a sentence with the shares that the kernel can give to the pools, for each service in which they may change.
+	Shares []string `json:"shares,omitempty"`
 	// Servers has the real servers of a [Drain] as SERVICE/SERVER, and Effects one sentence for each of them.
 	Servers []string `json:"servers,omitempty"`
 	Effects []string `json:"effects,omitempty"`

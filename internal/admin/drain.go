@@ -65,6 +65,7 @@ type ServerDrain struct {
 	IfVersion   string `json:"if_version,omitempty" doc:"Fail with 409 unless this version of the specification is in force."`
 	DryRun      bool   `json:"dry_run,omitempty" doc:"Only return the effects."`
 	AllowOutage bool   `json:"allow_outage,omitempty" doc:"Override min_servers."`
+	AllowAbsent bool   `json:"allow_absent,omitempty" doc:"With service: server names a member that has yet to join its pool."`
 	Who         string `json:"who,omitempty" doc:"Ignored over HTTPS, where the history records the authenticated user."`
 	What        string `json:"what,omitempty" doc:"The message for the history."`
 }
@@ -95,6 +96,8 @@ func (d *Drain) Validate() error {
 		return Refuse(http.StatusBadRequest, "deadline_seconds (%v) must be between 0 (none) and %.0f", *d.Deadline, MaxDeadline.Seconds())
 	case d.Then != "" && d.Then != ThenKeep && d.Then != ThenRemove:
 		return Refuse(http.StatusBadRequest, "then (%q) must be %s or %s", d.Then, ThenKeep, ThenRemove)
+	case d.AllowAbsent && (d.End || d.Service == ""):
+		return Refuse(http.StatusBadRequest, "allow_absent only applies to a drain in one service")
 	case d.Weight > MaxWeight:
 		return Refuse(http.StatusBadRequest, "weight (%d) must be between 1 and %d", d.Weight, MaxWeight)
 	}

@@ -10,7 +10,7 @@ var (
 		Manual: "two directors report that they are active for a group. Until then, the code is `handover`"})
 	ServiceDown = define(Kind{Code: "service_down", Severity: Critical, Noun: "service", Phrase: "out",
 		Manual: "no real server is up, all answer too late, the sorry server is active, or the address is neither a VIP nor on an " +
-			"interface of this director"})
+			"interface of this director. On a real server: that server is down"})
 	ServerUnreachable = define(Kind{Code: "server_unreachable", Severity: Critical, Noun: "real server", Phrase: "in service but unreachable",
 		Manual: "the clients of one real server fail while others serve; degraded while the scheduler avoids it. Or the agent of a pool " +
 			"member is unreachable, and the service has no checks"})
@@ -82,6 +82,8 @@ var (
 	NoRedundancy = define(Kind{Code: "no_redundancy", Severity: Degraded, Phrase: "too few real servers",
 		Routine: true,
 		Manual:  "only one of several real servers is in service, or fewer than `min_servers`"})
+	BackupInUse = define(Kind{Code: "backup_in_use", Severity: Degraded, Noun: "service", Phrase: "on backup servers", Undoes: true,
+		Manual: "[backup servers](../services.md#backup-servers) get the clients of a service, because no other server is healthy"})
 	CheckUnproven = define(Kind{Code: "check_unproven", Severity: Degraded, Phrase: "a changed check has never passed", Undoes: true,
 		Manual: "a [changed check](../changes.md#change-a-check) or tracker has never passed"})
 	OldPath = define(Kind{Code: "old_path", Severity: Degraded, Noun: "service", Phrase: "still on the old path", Undoes: true,
@@ -111,7 +113,7 @@ var (
 	Host = define(Kind{Code: "host", Severity: Degraded, Phrase: "kernel not in the desired state",
 		Manual: "the kernel rejects a change or setting, or the fence or a filter of an agent does not run"})
 	Draining = define(Kind{Code: "draining", Severity: Degraded, Phrase: "draining",
-		Manual: "only on a real server: its agent is draining"})
+		Manual: "only on a real server: its agent is draining, or the directors drain it"})
 	Warning = define(Kind{Code: "warning", Severity: Degraded, Noun: "warning", Phrase: "to resolve",
 		Manual: "a distributor has a warning. On directors, only its rejected certificate, password and revocation files count"})
 	Empty = define(Kind{Code: "empty", Severity: Degraded, Phrase: "nothing is configured",
