@@ -12,7 +12,8 @@
 //  1. [spec.RealServer].Weight is the configured one.
 //  2. Checks may assign another one (weigh), and the service's pool determines the share that the server gets, during a slow start or
 //     because of its load: a [Portion].
-//  3. [Facts.Weight] combines this with the state of the server, its drain and the sorry server. [Table.Wanted] has all results.
+//  3. [Facts.Weight] combines this with the state of the server, its drain and the sorry server. [Table.Wanted] has all results,
+//     after it has selected the backup servers, and [DivideShares] has scaled the weights of each pool to its share.
 //  4. plan.Diff compares them with the kernel's table, and package controller/kernel writes the differences.
 //
 // # Unknown servers

@@ -12,7 +12,7 @@ import (
 func (svc *service) markFenced(h *spec.Health) {
 	var others uint64
 	for j := range svc.inputs {
-		if in := &svc.inputs[j]; in.State == Up && !svc.isFenced(j) {
+		if in := &svc.inputs[j]; in.State == Up && !in.Backup && !svc.isFenced(j) {
 			others += uint64(in.Weight)
 		}
 	}

@@ -238,7 +238,7 @@ func TestWhomPanicModeKeeps(t *testing.T) {
 		for _, s := range c.servers {
 			p.members, inputs = append(p.members, s.member), append(inputs, s.Input)
 		}
-		news, kept := fmt.Sprint(p.suspect(&spec.Health{Panic: spec.DefaultPanic}, inputs, now, time.Second)), ""
+		news, kept := fmt.Sprint(p.suspect(&spec.Health{Panic: spec.DefaultPanic}, inputs, now, time.Second, false)), ""
 		for _, m := range p.members {
 			switch {
 			case !m.suspect:

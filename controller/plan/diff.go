@@ -210,6 +210,9 @@ func (p *Plan) changeServers(want *Service, wanted, present []ipvs.Destination) 
 				p.addServer(want, w)
 				return
 			}
+			if k == lower && want.FixedSlots {
+				h = p.fixSlots(want, h)
+			}
 			op := Op{Service: ipvs.Service{Key: want.Key}}
 			switch k {
 			case remove:
@@ -220,6 +223,17 @@ func (p *Plan) changeServers(want *Service, wanted, present []ipvs.Destination) 
 			p.Ops = append(p.Ops, op)
 		})
 	}
+}
+
+// fixSlots gives a server that is about to get weight 0 the weight for its slots, and returns the result.
+func (p *Plan) fixSlots(s *Service, have *ipvs.Destination) *ipvs.Destination {
+	next := *have
+	next.Weight = s.Slots[have.DestKey]
+	if next.Weight == 0 || next.Weight == have.Weight {
+		return have
+	}
+	p.Ops = append(p.Ops, Op{Kind: EditServer, Service: ipvs.Service{Key: s.Key}, Server: next, OldServer: have})
+	return &next
 }
 
 // sameService compares the effective settings. For a service that is not persistent, the kernel stores timeout and netmask as they were sent and ignores

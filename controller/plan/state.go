@@ -20,6 +20,8 @@ type Service struct {
 	// Slots contains the previous weights of servers whose weight is now 0. The scheduler mh keeps the slots of a server whose weight became 0, but
 	// assigns none to a server that was added with weight 0: without this field, tables that look equal would distribute connections differently.
 	Slots map[ipvs.DestKey]uint32
+	// FixedSlots makes a server pass through its weight in Slots on its way to 0, because its previous weight depends on the other servers.
+	FixedSlots bool
 }
 
 // Want returns the table for a specification. It shares no memory with it.
@@ -28,9 +30,13 @@ func Want(s *spec.Spec) State {
 	for i := range s.Services {
 		svc := &s.Services[i]
 		servers := make([]ipvs.Destination, len(svc.RealServers))
+		onlyBackups := !slices.ContainsFunc(svc.RealServers, func(r spec.RealServer) bool { return !r.Backup && r.InForce() > 0 })
 		for j := range svc.RealServers {
 			servers[j] = svc.RealServers[j].Destination
-			servers[j].Weight = svc.RealServers[j].InForce()
+			servers[j].Weight = 0
+			if !svc.RealServers[j].Backup || onlyBackups {
+				servers[j].Weight = svc.RealServers[j].InForce()
+			}
 		}
 		st.Services[i] = Service{Service: svc.Service, Servers: servers}
 	}
