@@ -184,7 +184,7 @@ func (l *localOnly) services() map[ipvs.Key]localService {
 // onlyTo returns s so that it schedules every connection to one of the local servers, even if that is down or drained: the health checks of
 // the holder must reach it.
 func onlyTo(s *plan.Service, local []ipvs.Destination) plan.Service {
-	out := plan.Service{Service: s.Service, Servers: slices.Clone(s.Servers), Slots: s.Slots}
+	out := plan.Service{Service: s.Service, Servers: slices.Clone(s.Servers), Slots: s.Slots, FixedSlots: s.FixedSlots}
 	switch out.Scheduler {
 	case "sh", "mh":
 		out.Flags |= ipvs.Sched1 // fallback

@@ -18,6 +18,8 @@ type Director struct {
 	Unchecked map[string][]string `json:"unchecked,omitempty"`
 	// PortLists has, for each pool, its services with several ports. Each is the list of its single ports, in the form of Services.
 	PortLists map[string][][]string `json:"port_lists,omitempty"`
+	// Listed is the digest of its [ListedRecord]; "" if it has none.
+	Listed string `json:"listed,omitempty"`
 	// Adaptive has the pools whose agents must report their load.
 	Adaptive []string    `json:"adaptive,omitempty"`
 	Conns    *Conns      `json:"connections,omitempty"`

@@ -27,6 +27,7 @@ const (
 	KindDoctor        byte = 22 // requests of directors for the findings of drover doctor on a host, without a payload
 	KindClients       byte = 23 // requests of directors that verify a change
 	KindEvents        byte = 30 // requests for the events of a director
+	KindSelf          byte = 35 // requests of agents for the state and the drains of their own hosts
 	KindSplice        byte = 40 // datagrams of package directreturn, between the agents of a distributor and of its servers
 )
 
@@ -48,6 +49,7 @@ const (
 // Records of directors. Those with the type of a component are declared there.
 const (
 	DirectorRecord   Record[Director]   = "director"
+	ListedRecord     Record[Listed]     = "listed"
 	HoldingRecord    Record[Holding]    = "holding"
 	ActivityRecord   Record[Activity]   = "activity"
 	QuorumRecord     Record[Quorum]     = "quorum"

@@ -88,9 +88,8 @@ func (m *Members) Lacking(s *spec.Spec) (out map[string]string) {
 		pools[m.ready[i].Pool] = true
 	}
 	m.mu.Unlock()
-	for i := range s.Services {
-		p := s.Services[i].Pool
-		if p == "" || pools[p] {
+	for p := range s.Pools() {
+		if pools[p] {
 			continue
 		}
 		if out == nil {

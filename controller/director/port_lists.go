@@ -22,7 +22,9 @@ func portLists(s *spec.Spec) (out map[string][][]string) {
 		if out == nil {
 			out = make(map[string][][]string)
 		}
-		out[svc.Pool] = append(out[svc.Pool], list)
+		for _, pool := range svc.PoolNames() {
+			out[pool] = append(out[pool], list)
+		}
 	}
 	return out
 }

@@ -112,7 +112,7 @@ func (p *simPool) replaceSpec(text string) {
 
 func (p *simPool) setDrained(name string, on bool) {
 	p.logf("drain %s: %t", name, on)
-	change := edit.EndMemberDrains(name)
+	change := edit.ForgetMember(name)
 	delete(p.drained, name)
 	if on {
 		p.drained[name] = true

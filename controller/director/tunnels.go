@@ -3,10 +3,10 @@ package director
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/controller/director/internal/impact"
 	"github.com/drover-lb/drover/controller/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -49,14 +49,7 @@ func (c *Cluster) reportOmittedSources(omitted []netip.Addr) {
 
 // syncConflicts returns the results of [spec.File.SyncConflicts] as they will be when the members of pools have added the VIPs of f.
 func (m *Members) syncConflicts(f *spec.File) []string {
-	pools := f.Spec.Pools()
-	m.mu.Lock()
-	members := slices.Clone(m.ready)
-	m.mu.Unlock()
-	for i := range members {
-		members[i].VIPs = pools[members[i].Pool]
-	}
 	full := *f
-	full.Spec = f.Spec.Expand(members)
+	full.Spec = f.Spec.Expand(impact.WithVIPs(m.all(), &f.Spec))
 	return full.SyncConflicts()
 }

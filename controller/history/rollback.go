@@ -2,6 +2,7 @@ package history
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
@@ -161,10 +162,11 @@ func (l *Lineage) carryEnded(i int, out *Rollback) error {
 	for _, d := range ended {
 		if d.Service == nil {
 			all.Distribution.Drained = append(all.Distribution.Drained, d.Name)
+			all.Distribution.SetSelfDrained(d.Name, slices.Contains(old.Spec.Distribution.SelfDrained, d.Name))
 			continue
 		}
 		only := *d.Service
-		only.RealServers, only.DrainedMembers = nil, nil
+		only.RealServers, only.DrainedMembers, only.Members = nil, nil, nil
 		if d.OfMember() {
 			only.SetMemberDrain(d.Name, d.Server.Drain)
 		} else {

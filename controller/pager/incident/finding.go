@@ -21,7 +21,7 @@ var (
 		problem.DirectorBlind}
 	// ofServices and ofVIPs usually follow from another problem.
 	ofServices = []*problem.Kind{problem.ServiceDown, problem.PoolDown, problem.NoRedundancy, problem.ClientsFailing,
-		problem.ClientsRefused, problem.ServersUnreachable, problem.ReturnPath}
+		problem.ClientsRefused, problem.ServersUnreachable, problem.ReturnPath, problem.BackupInUse}
 	ofVIPs = []*problem.Kind{problem.VIPDown, problem.NoActive, problem.QuorumAtRisk, problem.FailoverAtRisk, problem.WithoutMajority,
 		problem.PortDown, problem.NoListeners, problem.VIPUnreachable, problem.ClientsMissing}
 )

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/loss"
@@ -28,6 +29,10 @@ type impact struct {
 	// min is min_servers of the changed specification. If that has none, it is the previous value, so that a wrong file cannot remove the
 	// servers together with their protection.
 	min int
+	// restores is set for a rollback that may bring back the clients of a service, which min does not prevent.
+	restores bool
+	// pool is set if the counts only cover the pool with the largest share.
+	pool string
 }
 
 // outage returns the harm of the change, if there is any.
@@ -37,13 +42,16 @@ func (i *impact) outage() (o Outage, ok bool) {
 		o.Text = fmt.Sprintf("%s %s", i.subject, i.loss)
 	case i.loss == "" && i.after < i.before && i.after < max(i.min, 1):
 		o.Text = fmt.Sprintf("%s is left with %d of %d serving real servers", i.subject, i.after, i.before)
+		if i.pool != "" {
+			o.Text += fmt.Sprintf(" in pool %s, which has the largest share,", i.pool)
+		}
 		if i.untested > 0 {
 			o.Text += " until the new ones pass their checks"
 		}
 	default:
 		return o, false
 	}
-	o.Limited = i.min > 0
+	o.Text, o.Limited = strings.TrimSuffix(o.Text, ","), i.min > 0 && !i.restores
 	if o.Limited {
 		o.Text += fmt.Sprintf(", and has min_servers: %d", i.min)
 	}
@@ -58,15 +66,26 @@ type Site struct {
 	Failed func(name string) bool
 	// Unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
 	Unavailable func() map[string]bool
+	// KeepsListedVIPs reports whether the agent of a member keeps the VIPs of the services that list its host.
+	//
+	// Remnant of 0.10: its agents only have the VIPs of their pools.
+	KeepsListedVIPs func(name string) bool
+	// Rollback is set if the change restores an earlier version.
+	Rollback bool
 }
 
 // Outages returns the services and pools that replacing old by next removes, or leaves with too few serving real servers.
 func (x *Site) Outages(old, next *spec.Spec) (out []Outage) {
-	before, after := old.Expand(x.Members), next.Expand(x.Members)
+	members, hopes := x.Members, prospects{}
+	if x.Rollback {
+		members, hopes = x.restoredMembers(next)
+	}
+	before, after := old.Expand(x.Members), next.Expand(members)
 	x.dropUnmonitored(&before)
 	x.dropUnmonitored(&after)
 	losses := loss.Of(&before, &after)
-	impacts := append(serviceImpacts(&before, &after, losses, x.Health), addressImpacts(old, losses)...)
+	withoutVIP := x.dropWithoutVIP(&after, old, next)
+	impacts := append(serviceImpacts(&before, &after, losses, x.Health, hopes), addressImpacts(old, losses)...)
 	if !old.Distribution.Empty() {
 		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, x.Members, x.Unavailable())...)
 	}
@@ -75,7 +94,7 @@ func (x *Site) Outages(old, next *spec.Spec) (out []Outage) {
 			out = append(out, o)
 		}
 	}
-	return out
+	return append(out, withoutVIP...)
 }
 
 // dropUnmonitored removes the pool members whose nodes have failed from services without checks: nothing shows that they serve.
@@ -88,7 +107,7 @@ func (x *Site) dropUnmonitored(s *spec.Spec) {
 }
 
 // serviceImpacts returns the impact on each service of old that is affected. Both specifications include the members of their pools.
-func serviceImpacts(old, next *spec.Spec, losses []loss.Loss, view health.View) (out []impact) {
+func serviceImpacts(old, next *spec.Spec, losses []loss.Loss, view health.View, hopes prospects) (out []impact) {
 	lost := make(map[ipvs.Key]string)
 	for _, l := range losses {
 		if l.Kind == loss.Service || l.Kind == loss.Ports {
@@ -97,22 +116,28 @@ func serviceImpacts(old, next *spec.Spec, losses []loss.Loss, view health.View) 
 	}
 	for _, p := range loss.Pairs(old, next) {
 		if was := p.Was; was != nil && (lost[was.Key] != "" || p.Changed()) {
-			x := serviceImpact(was, cmp.Or(p.Now, &spec.Service{}), view[was.Key])
+			x := serviceImpact(was, cmp.Or(p.Now, &spec.Service{}), view[was.Key], hopes)
 			x.loss = lost[was.Key]
+			x.restores = x.restores || (hopes.rollback && p.Now == nil && hasService(next, was.Name))
 			out = append(out, x)
 		}
 	}
 	return out
 }
 
+func hasService(s *spec.Spec, name string) bool {
+	return slices.ContainsFunc(s.Services, func(x spec.Service) bool { return x.Name == name })
+}
+
 // serviceImpact counts the serving real servers of a service before and after a change. In doubt, it assumes the worse: a server without
 // check results serves if the change takes it out, and otherwise does not.
-func serviceImpact(was, now *spec.Service, results *health.Service) impact {
+func serviceImpact(was, now *spec.Service, results *health.Service, hopes prospects) impact {
 	x := impact{subject: fmt.Sprintf("service %q", was.Name), min: cmp.Or(now.MinServers, was.MinServers)}
 	states := make(map[ipvs.DestKey]health.State, len(was.RealServers))
 	for i := range was.RealServers {
 		states[was.RealServers[i].DestKey] = stateOf(was, was.RealServers[i].DestKey, results)
 	}
+	var before, after, untested tally
 	stays, former := make(map[ipvs.DestKey]bool, len(now.RealServers)), loss.FormerPaths(was, now)
 	for i := range now.RealServers {
 		r := &now.RealServers[i]
@@ -120,18 +145,24 @@ func serviceImpact(was, now *spec.Service, results *health.Service) impact {
 		stays[key] = r.InForce() > 0
 		switch state, known := states[key]; {
 		case r.InForce() == 0:
-		case state == health.Up, len(now.Checks) == 0 && state != health.Down:
-			x.after++
+		case state == health.Up, len(now.Checks) == 0 && state != health.Down, hopes.returns(now, r, known):
+			after.add(r)
 		case !known:
-			x.untested++
+			untested.add(r)
 		}
 	}
+	failing := false
 	for i := range was.RealServers {
 		r := &was.RealServers[i]
-		if state := states[r.DestKey]; r.InForce() > 0 && (state == health.Up || state == health.Unknown && !stays[r.DestKey]) {
-			x.before++
+		state := states[r.DestKey]
+		if r.InForce() > 0 && (state == health.Up || state == health.Unknown && !stays[r.DestKey]) {
+			before.add(r)
 		}
+		failing = failing || (r.InForce() > 0 && state == health.Down)
 	}
+	x.count(was, now, &before, &after, &untested)
+	impaired := failing || x.before < max(x.min, 1)
+	x.restores = hopes.rollback && (before.all == 0 || (impaired && x.after+x.untested >= x.before))
 	return x
 }
 

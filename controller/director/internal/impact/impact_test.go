@@ -66,7 +66,7 @@ routes: [{pool: app}]
 		{"app", "other", `pool "app" is removed`, true},
 	} {
 		next := read(strings.ReplaceAll(site, tc.from, tc.to))
-		impacts := append(serviceImpacts(&old, &next, loss.Of(&old, &next), health.View{old.Services[0].Key: results}),
+		impacts := append(serviceImpacts(&old, &next, loss.Of(&old, &next), health.View{old.Services[0].Key: results}, prospects{}),
 			poolImpacts(&old.Distribution, &next.Distribution, members, map[string]bool{"app/b": true})...)
 		var got Outage
 		for i := range impacts {
@@ -111,7 +111,7 @@ func TestNewPortIsNotAnOutage(t *testing.T) {
 	}
 	was := service("81")
 	results := &health.Service{Servers: map[ipvs.DestKey]health.Verdict{was.RealServers[0].DestKey: {State: health.Up}}}
-	x := serviceImpact(was, service("82"), results)
+	x := serviceImpact(was, service("82"), results, prospects{})
 	if o, ok := x.outage(); ok {
 		t.Error(o.Text)
 	}

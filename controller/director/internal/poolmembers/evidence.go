@@ -39,7 +39,7 @@ func (r *results) of(m *member) (e evidence) {
 	for i := range r.spec.Services {
 		svc := &r.spec.Services[i]
 		verdicts := r.view[svc.Key]
-		if !m.agent.InPool(svc.Pool) || len(svc.Checks) == 0 || verdicts == nil {
+		if !m.agent.InAnyPool(svc.PoolNames()) || len(svc.Checks) == 0 || verdicts == nil {
 			continue
 		}
 		for j := range svc.RealServers {

@@ -36,7 +36,8 @@ func blockingDrains(s *spec.Spec, all []member) (out []problem.Problem) {
 				continue
 			}
 			k := slices.IndexFunc(all, func(m member) bool {
-				return m.state == cluster.Alive && m.name != d.Name && m.agent.InPool(svc.Pool) && slices.Contains(m.agent.Addresses(), d.Addr)
+				sameAddress := m.name != d.Name && slices.Contains(m.agent.Addresses(), d.Addr)
+				return m.state == cluster.Alive && sameAddress && m.agent.InAnyPool(svc.PoolNames())
 			})
 			if k >= 0 {
 				out = append(out, problem.BlockingDrain.New(problem.Details{Service: svc.Name, Server: d.Name,
