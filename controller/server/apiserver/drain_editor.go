@@ -10,7 +10,6 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains"
-	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/controller/server/siteview"
@@ -41,10 +40,13 @@ func (e drainEditor) edit(ctx context.Context, order json.RawMessage, ch *admin.
 	if err != nil {
 		return nil, err
 	}
-	q := drains.NewRequest(&o.Drain)
+	q := drains.NewRequest(cmp.Or(o.OfSelf, &o.Drain))
 	how, err := q.Edit(ctx, e, cluster.Members, doc)
 	if err != nil {
 		return nil, err
+	}
+	if o.OfSelf != nil {
+		how = q.OfSelf(how, cluster.Members)
 	}
 	var effects []drains.Effect
 	r, err := edit.Apply([]byte(doc.Content), func(next *spec.Spec) error {
@@ -68,7 +70,7 @@ func (e drainEditor) edit(ctx context.Context, order json.RawMessage, ch *admin.
 // describeDrain completes the result of a drain with the effects that u may see, and with the warnings about its edit.
 func describeDrain(out *admin.Changed, u *access.User, effects []drains.Effect, r *edit.Result) {
 	for _, e := range effects {
-		if routes.InScope(u, &api.Service{Name: e.Service, Pool: e.ServicePool}) {
+		if u == nil || u.CoversService(e.Service, e.ServicePools...) {
 			e.AddTo(out)
 		}
 	}

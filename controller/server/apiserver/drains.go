@@ -44,6 +44,10 @@ type drainer interface {
 type drainOrder struct {
 	Drain admin.Drain  `json:"drain"`
 	User  *access.User `json:"user,omitempty"`
+	// OfSelf replaces Drain for the request of a host about itself.
+	//
+	// Remnant of 0.10: it would ignore a mere flag, and end the drains of others.
+	OfSelf *admin.Drain `json:"of_self,omitempty"`
 }
 
 // Lacks implements [routes.Balancer].
@@ -56,6 +60,11 @@ func (s *Server) Lacks(string) string {
 
 // Drain implements [routes.Balancer].
 func (s *Server) Drain(ctx context.Context, q admin.Drain) (*admin.Changed, error) {
+	return s.submitDrain(ctx, q, drainOrder{Drain: q, User: access.FromContext(ctx)})
+}
+
+// submitDrain passes the order for a request to the active director.
+func (s *Server) submitDrain(ctx context.Context, q admin.Drain, o drainOrder) (*admin.Changed, error) {
 	select {
 	case s.submitted <- struct{}{}:
 		defer func() { <-s.submitted }()
@@ -64,7 +73,7 @@ func (s *Server) Drain(ctx context.Context, q admin.Drain) (*admin.Changed, erro
 	case <-ctx.Done():
 		return nil, admin.WithNotMade(context.Cause(ctx))
 	}
-	order, err := json.Marshal(drainOrder{q, access.FromContext(ctx)})
+	order, err := json.Marshal(o)
 	if err != nil {
 		return nil, admin.WithNotMade(err)
 	}

@@ -17,7 +17,8 @@ import (
 //
 //test:generate -update
 func TestOpenAPI(t *testing.T) {
-	const services = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]}]\n" +
+	const services = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]},\n" +
+		"  {name: app, address: 192.0.2.10, port: 81, pool: blue}]\n" +
 		"sources: [{name: k8s, addresses: [192.0.2.128/26]}]\n"
 	d, _, stop := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+services)
 	defer stop()
@@ -41,6 +42,7 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("POST /v1/servers/undrain", `{"server": "10.0.0.11"}`, 200)
 	c.Send("POST /v1/history/"+changed.Version+"/rollback", "{}", 200)
 	c.Send("POST /v1/rollback", "{}", 200)
+	c.Send("POST /v1/services/shares", `{"service": "app", "shares": {"green": 0}}`, 200)
 	c.Send("GET /v1/verifications", "", 200)
 	source := c.Send("PUT /v1/sources/k8s", `{"content": "vips: [192.0.2.130]\nservices: []"}`, 200)
 	if err := json.Unmarshal([]byte(source), &changed); err != nil {

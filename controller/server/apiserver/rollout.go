@@ -26,10 +26,13 @@ func (s *Server) rolloutRoutes() routes.Table {
 		Doc: "Undo the latest change or restore a version, as drover rollback does\nIt never restarts the drain of a command. " +
 			"force and allow_outage need the role admin. An operator gets no secrets.",
 	}, {
-		Roles: routes.Viewers,
-		Handler: routes.WithoutBody(api.GetVerifications,
-			func(context.Context) ([]admin.Verification, error) { return s.Rollout.Verifications(), nil }),
-		Doc: "List the latest changes with verify_seconds that this director has received since its start, with their outcomes",
+		Roles: routes.Viewers.With(access.Deployer), Handler: routes.WithoutBody(api.GetVerifications, s.verifications),
+		Doc: "List the latest changes with verify_seconds that this director has received since its start, with their outcomes\n" +
+			"A deployer only sees its own.",
+	}, {
+		Roles: routes.Admins.With(access.Deployer), Handler: routes.WithBody(api.ShiftShares, s.serveShift),
+		Doc: "Change the shares of the pools of a service\nA deployer may do that for its own services, but may neither add a pool nor " +
+			"set allow_outage.",
 	}}
 }
 

@@ -30,7 +30,7 @@ func checkService(u *access.User, q *drains.Request, s *spec.Spec, members []api
 	}
 	svc, err := q.Service.Find(s)
 	switch {
-	case hasScope(u) && (err != nil && !u.CoversService(q.Service.Name, "") || err == nil && !u.CoversService(svc.Name, svc.Pool)):
+	case hasScope(u) && (err != nil && !u.CoversService(q.Service.Name, "") || err == nil && !u.CoversService(svc.Name, svc.PoolNames()...)):
 		return routes.Forbid(u, "drain or undrain in the service %s", q.Service)
 	case hasScope(u) && err != nil: // err lists all services
 		return admin.Refuse(http.StatusNotFound, "service %s does not exist (drover service list shows the services)", q.Service)
@@ -56,16 +56,22 @@ func editInScope(u *access.User, q *drains.Request, how edit.Change, before, s *
 	allowed := before.Clone() // receives the changes that u may make
 	for i := range min(len(before.Services), len(s.Services)) {
 		old, next := &before.Services[i], &s.Services[i]
-		if slices.Equal(old.RealServers, next.RealServers) && slices.Equal(old.DrainedMembers, next.DrainedMembers) {
+		if slices.Equal(old.RealServers, next.RealServers) && slices.Equal(old.MemberDrains(), next.MemberDrains()) {
 			continue
 		}
-		if !u.CoversService(old.Name, old.Pool) {
+		if !u.CoversService(old.Name, old.PoolNames()...) {
 			return forbidService(u, old.Name)
 		}
 		if name := changedWeight(old, next); name != "" {
 			return routes.Forbid(u, "change weights: %s has weight 0 in the service %s", name, old.Name)
 		}
 		allowed.Services[i].RealServers, allowed.Services[i].DrainedMembers = next.RealServers, next.DrainedMembers
+		for _, m := range old.Members {
+			m.Drain = next.Member(m.Name).Drain
+			if m != old.Member(m.Name) {
+				allowed.Services[i].SetMember(m)
+			}
+		}
 	}
 	for _, name := range slices.Concat(before.Distribution.Drained, s.Distribution.Drained) {
 		if slices.Contains(before.Distribution.Drained, name) == slices.Contains(s.Distribution.Drained, name) {
@@ -75,7 +81,7 @@ func editInScope(u *access.User, q *drains.Request, how edit.Change, before, s *
 			return err
 		}
 	}
-	allowed.Distribution.Drained = s.Distribution.Drained
+	allowed.Distribution.Drained, allowed.Distribution.SelfDrained = s.Distribution.Drained, s.Distribution.SelfDrained
 	if !allowed.Equal(s) {
 		return routes.Forbid(u, "change anything but drains")
 	}
@@ -118,7 +124,7 @@ func checkProgressScope(u *access.User, p *drains.Report, s *spec.Spec, members 
 		return nil
 	}
 	for _, svc := range p.Services {
-		if !u.CoversService(svc.Name, svc.Pool) {
+		if !routes.InScope(u, svc) {
 			return forbidService(u, svc.Name)
 		}
 	}

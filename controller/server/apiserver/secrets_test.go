@@ -44,6 +44,7 @@ func TestSecretsOfDirector(t *testing.T) {
 	defer webhook.Close()
 	names := []string{"ECHO", secrettest.Echo(t), "WEBHOOK", webhook.URL, "GOSSIP", nettest.Free(t).String(), "PORT", "8000",
 		"SERVER", ownAddress(),
+		"{name: web, address", "{name: web, pool: blue, address",
 		"PAGE", filepath.Join(dir, "page")}
 	reg, logger := prometheus.NewRegistry(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	d := apiserver.RunningWithAllParts(t, dir, secrettest.Mark(secrettest.Director, names...), logger, reg)
@@ -85,6 +86,7 @@ func TestSecretsOfDirector(t *testing.T) {
 		"addBans":            {Body: `{"prefixes": ["203.0.113.7"]}`},
 		"liftBans":           {Body: `{"prefixes": ["203.0.113.7"]}`},
 		"getClient":          {Target: "/v1/clients/203.0.113.7"},
+		"shiftShares":        {Body: `{"service": "web", "shares": {"blue": 100}, "dry_run": true}`},
 		"handOver":           {Body: `{"to": "d1"}`},
 	}, func(role, route, body string) (int, string) { return s.send(s.url, role, route, body) })
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/doctor/examiner"
 	"github.com/drover-lb/drover/api/routes"
 	"github.com/drover-lb/drover/cluster/gossip"
@@ -51,19 +52,21 @@ type Server struct {
 	director  Parts
 	events    *events.Log
 	submitted chan struct{} // has a token for each drain on its way to the active director
+	selfViews chan struct{} // has a token for each view that is being computed for an agent
 }
 
-// New returns the API of a director, and registers the requests of other directors. Call it before the director runs.
+// New returns the API of a director, and registers the requests of other nodes. Call it before the director runs.
 func New(d Parts, ev *events.Log, o Options) *Server {
 	texts := documents{spec: d.Specification, path: o.Config}
 	s := &Server{Options: o, documents: texts, drainer: d.Specification.NewDrainer(drainEditor{texts, o.View}.edit), director: d, events: ev,
-		submitted: make(chan struct{}, maxSubmitted)}
+		submitted: make(chan struct{}, maxSubmitted), selfViews: make(chan struct{}, maxSelfViews)}
 	isDirector := func(name string) bool {
 		return name == d.Settings.Name || slices.Contains(d.Membership.Directors(), name)
 	}
 	examiner.Serve(d.Node, isDirector)
 	gossip.Call[siteview.TableRequest, []byte](gossip.KindTable).Serve(d.Node, onlyFor(isDirector, s.serveTable))
 	gossip.ClientsCall.Serve(d.Node, onlyFor(isDirector, s.serveClients))
+	api.SelfCall.Serve(d.Node, s.serveSelf)
 	eventsCall.Serve(d.Node, onlyFor(isDirector, s.serveEvents))
 	return s
 }

@@ -152,13 +152,14 @@ func (s *site) send(base, user, route, body string, header ...string) (int, stri
 
 // Each role can use exactly these routes. A new route is available to nobody until it is added here.
 func TestRolesOfRoutes(t *testing.T) {
-	deployer := []string{"getDaemon", "getOpenAPI", "getServices", "getDrainProgress", "drainServer", "undrainServer"}
+	deployer := []string{"getDaemon", "getOpenAPI", "getServices", "getDrainProgress", "drainServer", "undrainServer", "shiftShares",
+		"getVerifications"}
 	viewer := []string{"getDaemon", "getOpenAPI", "getServices", "getDrainProgress", "getVerdict", "getStatus", "getChecks", "getEvents",
 		"getRouting",
 		"getSinks", "getSourceHistory", "getHistory", "getCluster", "getClusterEvents", "getVerifications", "getBans", "getTopClients"}
 	operator := slices.Concat(viewer, []string{"drainServer", "undrainServer", "rollBack", "rollBackChange", "handOver",
 		"addBans", "liftBans", "getClient"})
-	admin := slices.Concat(operator, []string{"examineHost", "forgetMember", "promoteAlone",
+	admin := slices.Concat(operator, []string{"examineHost", "forgetMember", "promoteAlone", "shiftShares",
 		"testSinks", "getTimeouts", "setTimeouts", "resetCounters", "getSpecification",
 		"applySpecification", "getDiff", "plan", "getVersion", "setMaintenance", "getSource", "applySource",
 		"getSourceVersion", "rollBackSource", "reportSource"})

@@ -96,7 +96,10 @@ func (r *Rollout) emptyPools(old, next *spec.Spec) (out []string) {
 		served[old.Services[i].Key] = len(old.Services[i].RealServers) > 0
 	}
 	for i := range next.Services {
-		if s := &next.Services[i]; s.Pool != "" && !joined[s.Pool] && len(s.RealServers) == 0 && served[s.Key] {
+		s := &next.Services[i]
+		pools := s.PoolNames()
+		empty := len(pools) > 0 && !slices.ContainsFunc(pools, func(pool string) bool { return joined[pool] })
+		if empty && len(s.RealServers) == 0 && served[s.Key] {
 			out = append(out, fmt.Sprintf("service %s would have no real server, because no node is a member of pool %q", s.Name, s.Pool))
 		}
 	}

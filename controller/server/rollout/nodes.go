@@ -62,7 +62,7 @@ func newTarget(record *cluster.Record, kind string, preview gossip.Preview) *tar
 
 func (r *Rollout) distributorTargets(present, next spec.Distribution) (out []*target) {
 	preview := gossip.Preview{Present: shareOf(&present), Next: shareOf(&next)}
-	present.Drained, next.Drained = nil, nil
+	present.Drained, next.Drained, present.SelfDrained, next.SelfDrained = nil, nil, nil, nil
 	if present.Equal(&next) {
 		return nil
 	}

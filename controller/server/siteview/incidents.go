@@ -38,7 +38,7 @@ func (s *Reader) overdueReboots(full *spec.Spec) (out []problem.Problem) {
 		p := problem.Details{Server: r.Node, Subject: problem.ByReboot, Text: "real server " + r.Node + " has not returned from its reboot",
 			Fix: "start its host and drover-realserver; if it is gone for good, run drover server delete " + r.Node}
 		for i := range full.Services {
-			if svc := &full.Services[i]; svc.Pool != "" && a.InPool(svc.Pool) {
+			if svc := &full.Services[i]; inPoolOf(a, svc) {
 				p.Service = svc.Name
 				out = append(out, problem.ServerDown.New(p))
 			}

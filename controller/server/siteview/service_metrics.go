@@ -51,6 +51,10 @@ var (
 	descAccepted = serviceDesc("service_connections_total", "Connections that this director has forwarded to the real servers of a service.")
 	descBytes    = serviceDesc("service_received_bytes_total",
 		"Bytes from clients that this director has forwarded to the real servers of a service. Replies bypass it.")
+	descShare = serviceDesc("service_pool_configured_share_ratio",
+		"Part of the new clients that a pool should get, in a service with several pools.", "pool")
+	descActualShare = serviceDesc("service_pool_actual_share_ratio",
+		"Part of the new clients that a pool gets by the weights in this director's IPVS table, in a service with several pools.", "pool")
 	descPackets = serviceDesc("service_received_packets_total",
 		"Packets from clients that this director has forwarded to the real servers of a service.")
 )
@@ -114,6 +118,27 @@ func (s *Reader) collectTraffic(list lister, out *exposition.Set) {
 		out.Add(descAccepted, service, float64(e.Stats.Connections))
 		out.Add(descBytes, service, float64(e.Stats.InBytes))
 		out.Add(descPackets, service, float64(e.Stats.InPackets))
+		collectShares(s, e, out)
+	}
+}
+
+// collectShares adds the shares of the pools of a service, which has the entry e in the kernel.
+func collectShares(s *spec.Service, e *ipvs.ServiceEntry, out *exposition.Set) {
+	if len(s.Shares) == 0 {
+		return
+	}
+	listed := make(map[ipvs.DestKey]uint32, len(e.Destinations))
+	for j := range e.Destinations {
+		listed[e.Destinations[j].DestKey] = e.Destinations[j].Weight
+	}
+	weights := make([]uint32, len(s.RealServers))
+	for j := range s.RealServers {
+		weights[j] = listed[s.RealServers[j].DestKey]
+	}
+	for i, percent := range health.ActualShares(s, weights) {
+		labels := exposition.Label("service", s.Name).And(exposition.Label("pool", s.Shares[i].Pool))
+		out.Add(descShare, labels, float64(s.Shares[i].Percent)/100)
+		out.Add(descActualShare, labels, percent/100)
 	}
 }
 
@@ -126,6 +151,9 @@ func localState(r *spec.RealServer, entry string, checked *health.Service) strin
 	}
 	if r.InForce() == 0 {
 		d.Drain = new(api.Drain)
+	}
+	if r.Backup && entry == api.Out && d.Health == health.Up.String() { // a UDP service only has the backup servers that it needs
+		d.State = admin.Drained
 	}
 	d.SetCondition()
 	return d.State

@@ -83,6 +83,8 @@ type tableCounters map[string]*serviceCounters
 type serviceCounters struct {
 	Traffic api.Traffic
 	Servers map[string]*serverCounters
+	// Absent has the drains of the real servers that are not in the table, for example because they have failed.
+	Absent map[string]serverCounters `json:",omitempty"`
 }
 
 type serverCounters struct {
@@ -98,9 +100,20 @@ func encodeCounters(table []ipvs.ServiceEntry, drains map[[2]string]directorstat
 	parts := make([][]byte, 0, 2*len(table)+2)
 	parts = append(parts, []byte("{"))
 	s, separator := serviceCounters{Servers: make(map[string]*serverCounters)}, ""
+	byService := make(map[string][]string)
+	for k := range drains {
+		byService[k[0]] = append(byService[k[0]], k[1])
+	}
+	s.Absent = make(map[string]serverCounters)
 	for i := range table {
 		key := table[i].Key.String()
 		s.fill(&table[i], key, make([]serverCounters, len(table[i].Destinations)), drains)
+		clear(s.Absent)
+		for _, server := range byService[key] {
+			if x := drains[[2]string{key, server}]; s.Servers[server] == nil {
+				s.Absent[server] = serverCounters{Drain: x.State, Progress: x.Text}
+			}
+		}
 		value, err := json.Marshal(s)
 		if err != nil {
 			return nil, err
@@ -190,6 +203,8 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, s
 		s.Servers = append(s.Servers, d)
 		s.Counts.Add(d.Counts)
 	}
+	addShares(&s, full)
+	addBackupUse(&s)
 	s.Servers = append(s.Servers, v.absentMembers(full)...)
 	if s.State == admin.In && !slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.State == admin.In }) {
 		s.State = api.Out
@@ -246,7 +261,7 @@ func healthReasons(h *health.Service) []api.Reason {
 // whyUnserved returns why no real server takes new connections.
 func (v *view) whyUnserved(s *api.Service) api.Reason {
 	r := api.Reason{Source: "specification", Text: "no real server takes new connections", Change: "restore one of its real servers"}
-	switch why := v.lacking[s.Pool]; {
+	switch why := v.whyEmpty(s); {
 	case slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.Failing() }):
 		r.Source = "health"
 	case len(s.Servers) > 0:
@@ -288,7 +303,10 @@ func (v *view) entryInUse(key, server string, r *spec.RealServer) (entry, forwar
 func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.RealServer, from string) api.Server {
 	server := r.DestKey.String()
 	entry, forward := v.entryInUse(key, server, r)
-	d := api.Server{Name: r.Name, Server: server, Forward: forward, Weight: r.Weight}
+	d := api.Server{Name: r.Name, Server: server, Forward: forward, Weight: r.Weight, Backup: r.Backup}
+	if share, ok := svc.ShareOf(r); ok {
+		d.Pool = share.Pool
+	}
 	progress := v.addCounters(s, key, entry, &d, from)
 	d.Reasons = append(d.Reasons, v.kernelErrors(key, d.Server)...)
 	a := v.agentAt(r.Addr)
@@ -304,13 +322,15 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 		d.Adaptive = &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
 	}
 	d.LastCheck = v.local.lastCheck(r.DestKey)
-	member := a != nil && a.agent.InPool(svc.Pool) && a.name == r.Name
+	member := a != nil && a.name == r.Name && inPoolOf(a.agent, svc)
 	if v.isReplica(svc, r) {
 		d.Drain = nil // the controller follows every server with weight 0 like a drain
 		d.Reasons = append(d.Reasons, api.Reason{Source: "specification", Code: api.ReasonIdle,
 			Text: "has weight 0, because another server gets all clients", Change: "after its promotion, swap the weights of the two"})
+	} else if why := whyInReserve(svc, r, &d, &verdict); why != nil {
+		d.Reasons = append(d.Reasons, *why)
 	} else {
-		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
+		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member && r.Weight == 0 && !svc.Member(r.Name).HasWeight)...)
 	}
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
@@ -381,6 +401,9 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 		}
 		x := c.Servers[entry]
 		if x == nil {
+			if name == from {
+				progress = c.Absent[entry]
+			}
 			continue
 		}
 		d.Traffic.Add(x.Traffic)
@@ -413,8 +436,8 @@ func (v *view) isReplica(svc *spec.Service, r *spec.RealServer) bool {
 }
 
 // whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is
-// the agent at its address, or nil; member is set if that agent has joined the pool as this server.
-func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, member bool) []api.Reason {
+// the agent at its address, or nil; byAgent is set if the server has weight 0, and no setting of the service overrides that agent's.
+func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, byAgent bool) []api.Reason {
 	how := ""
 	switch {
 	case d.Drain == nil || (!r.Drain.On && d.State != admin.Draining):
@@ -434,9 +457,9 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"),
 			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
-	case r.Weight == 0 && member && a.agent.Weight == 0:
+	case byAgent && a.agent.Weight == 0:
 		return []api.Reason{{Source: "agent", Text: "its agent announces weight 0, and it " + cmp.Or(how, "gets no new connections"),
-			Change: "raise weight in the file of the agent on " + a.name}}
+			Change: fmt.Sprintf("drover server edit -w 1 %s %s, or raise weight in the file of its agent", quoting.Shell(s.Name), a.name)}}
 	case r.Weight == 0:
 		return []api.Reason{{Source: "specification", Text: "has weight 0, and " + cmp.Or(how, "gets no new connections"),
 			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
@@ -456,14 +479,16 @@ func (v *view) drain(service string, d *api.Server, progress *serverCounters) *a
 	if !x.Until.IsZero() {
 		out.Until = new(x.Until)
 	}
+	if progress.Drain != "" {
+		out.State, out.Text = progress.Drain, progress.Progress
+	}
 	if d.State == api.Out {
-		if x.Then == spec.DrainRemove && x.State == drain.Draining.String() { // the table of the active director is authoritative
+		if x.Then == spec.DrainRemove && out.State == drain.Draining.String() { // the table of the active director is authoritative
 			out.State, out.Text = drain.Drained.String(), "removed from the table"
 		}
 		return out
 	}
 	if progress.Drain != "" {
-		out.State, out.Text = progress.Drain, progress.Progress
 		return out
 	}
 	state := drain.Draining
@@ -480,7 +505,7 @@ func (v *view) drain(service string, d *api.Server, progress *serverCounters) *a
 // drainedServers returns the real servers of a service that are being drained.
 func drainedServers(svc *api.Service) (out []api.DrainedServer) {
 	for i := range svc.Servers {
-		if d := &svc.Servers[i]; d.Drain != nil {
+		if d := &svc.Servers[i]; isDrained(d) {
 			out = append(out, api.DrainedServer{Service: svc.Name, Server: d.Name, Drain: *d.Drain})
 		}
 	}
@@ -548,7 +573,7 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	}
 	for i := range v.agents {
 		a := &v.agents[i]
-		if a.state == rememberedState || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
+		if a.state == rememberedState || !inPoolOf(a.agent, svc) || !a.agent.Address.IsValid() ||
 			present[a.agent.Address] || present[a.agent.SecondAddress] {
 			continue
 		}
@@ -567,6 +592,7 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 				Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
 		}
 		a.completeAbsent(svc, &d)
+		a.addAbsentShare(svc, &d)
 		if t, ok := v.since.of(serverState{svc.Key, ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}, api.Out}); ok {
 			d.Since = &t
 		}
