@@ -63,6 +63,7 @@ type member struct {
 	splice                  *splice.Agent
 	memory                  *vipMemory    // nil without a pool or a data directory
 	tunnelSources           tunnelSources // used only by the goroutine of follow
+	former                  *formerNeeds  // likewise
 }
 
 const (
@@ -247,9 +248,10 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *agentcon
 
 // follow receives the VIPs of the pool from the directors, and reports their state on this host.
 func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *agentconf.Config) {
-	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key())
+	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key(), gossip.ListedRecord.Key())
 	defer stop()
 	learned := a.VIPs() // the adopted ones
+	m.former = newFormerNeeds(learned, m.eachConnection)
 	localDirector := "" // the director on this host
 	before := cfg()
 	var last agentconf.Config // as passed to the agent
@@ -267,7 +269,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *ag
 			localDirector = d
 			a.SetDirector(d != "")
 		}
-		vips, ok := m.poolVIPs(c.AllPools()...)
+		vips, tunnels, ok := m.neededVIPs(c)
 		if ok {
 			a.SetDirector(localDirector != "") // until now, this may have been derived from the state of the host
 			m.memory.set(vips, localDirector != "")
@@ -275,7 +277,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *ag
 		if c.Tunnels == nil && ok {
 			m.findSecondAddress(c, vips)
 			next := *c
-			next.Tunnels, next.PendingTunnels = m.tunnels(c)
+			next.Tunnels, next.PendingTunnels = m.tunnels(c, tunnels)
 			if c.Learn {
 				next.VIPs = vips
 			}
@@ -292,10 +294,15 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *ag
 		m.serveTickets(c)
 		wakeup.Signal(m.loadWatch)
 		wakeup.Signal(m.serviceWatch)
+		var recount <-chan time.Time
+		if m.former.lingers {
+			recount = time.After(lingerInterval)
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.changed:
+		case <-recount:
 		case <-records:
 			select {
 			case <-ctx.Done():

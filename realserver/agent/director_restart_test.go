@@ -39,7 +39,7 @@ func TestWithdrawnTunnelSourceStaysForAWhile(t *testing.T) {
 		ip := netip.MustParseAddr
 		expect := func(when, want string) {
 			t.Helper()
-			all, _ := m.tunnels(&agentconf.Config{Pool: "web", Address: ip("fd00::11")})
+			all, _ := m.tunnels(&agentconf.Config{Pool: "web", Address: ip("fd00::11")}, nil)
 			if got := fmt.Sprint(all.List[0].Directors, all.MTU); got != want {
 				t.Errorf("%s: got %s, want %s", when, got, want)
 			}

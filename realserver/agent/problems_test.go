@@ -43,7 +43,7 @@ func TestVerdictOnAgentWithoutVIP(t *testing.T) {
 		for _, p := range membershipProblems("web1", s.Agent, n) {
 			s.Reported = append(s.Reported, gossip.Reported{Problem: p})
 		}
-		if got := verdict.Text(new(verdict.OfRealServer(&s))); got != x.want {
+		if got := verdict.Text(new(verdict.OfRealServer(&s, nil, nil))); got != x.want {
 			t.Errorf("pool %q: got %q, want %q", x.pool, got, x.want)
 		}
 	}

@@ -35,12 +35,17 @@ func handler(m *member, a *realserver.Agent, cfg func() *agentconf.Config) http.
 	}
 	evaluate := func(ctx context.Context) (*admin.Verdict, error) {
 		st, err := status(ctx)
-		return new(verdict.OfRealServer(&st)), err
+		var seen *api.Services
+		var unseen error
+		if m != nil {
+			seen, unseen = m.Services(ctx)
+		}
+		return new(verdict.OfRealServer(&st, seen, unseen)), err
 	}
 	tunnels := func(context.Context) (agentconf.Tunnels, error) {
 		return *cmp.Or(a.Status().Tunnels, &agentconf.Tunnels{}), nil
 	}
-	table := routes.Table{
+	table := append(routes.Table{
 		routes.Status(api.GetAgentStatus, "Get the state of the agent and its VIPs", status),
 		routes.Verdict(evaluate),
 		routes.Restart(func(ctx context.Context) (gossip.RestartTurn, error) {
@@ -51,6 +56,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *agentconf.Config) http.
 		}),
 		{Roles: routes.SocketOnly, Handler: routes.WithoutBody(api.GetTunnels, tunnels),
 			Doc: "Get the state of the tunnel devices"},
-	}.WithDocument(routes.Info{Kind: admin.Agent, Daemon: "real-server agent", Socket: api.AgentSocket, SocketOnly: true})
+	}, routes.OfOwnHost(m)...)
+	table = table.WithDocument(routes.Info{Kind: admin.Agent, Daemon: "real-server agent", Socket: api.AgentSocket, SocketOnly: true})
 	return table.ForSocket(routes.Socket{Ready: func(context.Context) error { return readiness(agentRecord(m, cfg(), a.Status())) }})
 }

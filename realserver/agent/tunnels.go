@@ -19,9 +19,10 @@ import (
 )
 
 // tunnels returns the tunnels that this host must accept according to the directors. Like the VIPs, it includes those of all directors, so
-// that a device exists before a director sends its first packet. pending is the value for [agentconf.Config].PendingTunnels.
-func (m *member) tunnels(c *agentconf.Config) (_ *agentconf.Tunnels, pending []netip.Addr) {
-	var announced []gossip.Tunnels
+// that a device exists before a director sends its first packet. pending is the value for [agentconf.Config].PendingTunnels. more has the
+// tunnels that do not belong to its pools.
+func (m *member) tunnels(c *agentconf.Config, more []gossip.Tunnel) (_ *agentconf.Tunnels, pending []netip.Addr) {
+	announced := []gossip.Tunnels{{Pools: map[string][]gossip.Tunnel{c.Pool: more}}}
 	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if d.Tunnels == nil || !m.isDirector(r.Node) && r.State != cluster.Alive {
 			continue
@@ -76,9 +77,7 @@ func tunnelsOf(c *agentconf.Config, second netip.Addr, announced []gossip.Tunnel
 	out.MTU = cmp.Or(c.Tunnel.MTU, mtu, agentconf.DefaultTunnelMTU)
 	var all []gossip.Tunnel
 	for _, t := range announced {
-		for _, pool := range c.AllPools() {
-			all = append(all, t.Pools[pool]...)
-		}
+		all = append(all, poolTunnels(&t, c)...)
 	}
 	slices.SortFunc(all, func(a, b gossip.Tunnel) int {
 		return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Port, b.Port), cmp.Compare(a.Checksum, b.Checksum))
