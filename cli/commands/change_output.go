@@ -21,6 +21,7 @@ import (
 var (
 	outageFlag    = &cli.BoolFlag{Name: "allow-outage", Usage: "make the change even if it violates min_servers, or removes what clients use"}
 	rejectionFlag = &cli.BoolFlag{Name: "allow-rejection", Usage: "store it even if distributors or agents would reject it"}
+	absentFlag    = &cli.BoolFlag{Name: "allow-absent", Usage: "accept the name of a member that has yet to join its pool"}
 	dryRunFlag    = &cli.BoolFlag{Name: "dry-run", Usage: "print what would change, and change nothing"}
 	// resultFlag is the format of the result of a change. longResultFlag is the same for commands in which -o means --ops.
 	resultFlag     = cmdline.NewFormatFlag("text", "json")
@@ -146,13 +147,16 @@ func printSummary(w io.Writer, changes []string) {
 	}
 }
 
-// printTrouble prints which directors reject a specification or would reject it, the drains that it keeps, and the harm that it does.
+// printTrouble prints which directors reject a specification or would reject it, the drains that it keeps, its shares, and its harm.
 func printTrouble(w io.Writer, out *admin.Changed, indent, does string) {
 	for _, node := range slices.Sorted(maps.Keys(out.Unfit)) {
 		fmt.Fprintf(w, "%s%s %s not use it: %s\n", indent, node, does, out.Unfit[node])
 	}
 	if len(out.KeptDrains) > 0 {
 		fmt.Fprintf(w, "%sstill drained: %s (drover server undrain or apply --end-drains ends it)\n", indent, strings.Join(out.KeptDrains, ", "))
+	}
+	for _, text := range out.Shares {
+		_, _ = fmt.Fprintf(w, "%s%s\n", indent, text)
 	}
 	for _, text := range out.Outages {
 		fmt.Fprintf(w, "%swarning: %s\n", indent, text)

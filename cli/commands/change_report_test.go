@@ -35,7 +35,8 @@ var withoutReport = []string{
 // changingCommands has a command line that changes something for all other commands. DIR is a temporary directory.
 var changingCommands = map[string]string{
 	"service add": "-t 192.0.2.10:81 admin", "service edit": "-s wrr web", "service delete": "web",
-	"server add": "web 10.0.0.99", "server edit": "-w 7 web1", "server delete": "web1", "server drain": "web1", "server undrain": "web2",
+	"service shift": "web green=5",
+	"server add":    "web 10.0.0.99", "server edit": "-w 7 web1", "server delete": "web1", "server drain": "web1", "server undrain": "web2",
 	"apply": "-f DIR/site.yaml", "restore": "DIR/site.yaml", "rollback": "1.1", "timeouts": "900 0 0", "zero": "",
 	"promote": "d2", "stepdown": "", "maintenance": "on", "restart": "speaker", "voters force": "",
 	"tickets rotate": "", "tickets revoke": "", "certificates": "--retry --socket URL",
@@ -58,7 +59,8 @@ func routedDirector(t *testing.T, overrides map[string]string) string {
 	routes := map[string]string{
 		"GET /v1/spec": string(document), "PUT /v1/spec": changed, "POST /v1/rollback": changed,
 		"GET /v1/daemon": `{"kind":"director"}`, "POST /v1/servers/drain": changed, "POST /v1/servers/undrain": changed,
-		"GET /v1/history": `[]`, "GET /v1/services": `{}`, "POST /v1/maintenance": `{}`, "POST /v1/zero": `{"done":["d1"]}`,
+		"POST /v1/services/shares": changed,
+		"GET /v1/history":          `[]`, "GET /v1/services": `{}`, "POST /v1/maintenance": `{}`, "POST /v1/zero": `{"done":["d1"]}`,
 		"GET /v1/cluster":             `{"node":"d1","spec":{"version":"1.2"},"groups":[{"name":"default","active":"d1"}]}`,
 		"POST /v1/handover":           `{"node":"d1","spec":{"version":"1.2"},"groups":[{"name":"default","active":"d2"}]}`,
 		"GET /v1/timeouts":            `[{"node":"d1","tcp":60}]`,

@@ -45,7 +45,7 @@ func TestComplete(t *testing.T) {
 	for line, want := range map[string]string{
 		"":                              strings.Join(all, " "),
 		"ser":                           "service server",
-		"service ":                      "add edit delete list show",
+		"service ":                      "add edit shift delete list show",
 		"svc e":                         "edit",
 		"nope ":                         "",
 		"service edit ":                 "web dns mark",

@@ -67,7 +67,7 @@ func fakeDirector(t *testing.T, responses map[string]string) string {
 func fakeAgent(t *testing.T, state string) string {
 	t.Helper()
 	return fakeDaemon(t, map[string]any{"/v1/daemon": `{"kind": "agent"}`, "/v1/status": state,
-		"/v1/verdict": verdict.OfRealServer(decode[api.RealServer](t, state))})
+		"/v1/verdict": verdict.OfRealServer(decode[api.RealServer](t, state), nil, nil)})
 }
 
 // fakeDistributor returns the socket of a distributor with this status and these services.

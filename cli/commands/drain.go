@@ -16,6 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains/drain"
+	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
@@ -34,6 +35,7 @@ const (
 
 var (
 	drainMessageFlag = &cli.StringFlag{Name: "message", Aliases: []string{"m"}, Usage: "record `TEXT` as the reason"}
+	selfFlag         = &cli.BoolFlag{Name: "self", Usage: "the real server on this host; it needs no token, but a running agent"}
 	undrainWaitFlag  = &cli.DurationFlag{Name: "wait", Usage: "wait up to `TIME` until the server is back in service; otherwise exit status 1"}
 )
 
@@ -46,8 +48,11 @@ func drainEditFlags() []cli.Flag {
 
 // drainAction returns the action of drover server drain or, with end, undrain.
 func drainAction(end bool) cli.ActionFunc {
-	return connect.BalancerAction(0, 2, func(_ context.Context, c *cli.Context, d *api.Client) error {
+	return connect.BalancerAction(0, 2, func(brief context.Context, c *cli.Context, d *api.Client) error {
 		q, err := parseDrain(c, end)
+		if err == nil && c.Bool("self") {
+			q.Server, err = agentName(brief, d)
+		}
 		if err != nil {
 			return err
 		}
@@ -66,12 +71,17 @@ func drainAction(end bool) cli.ActionFunc {
 
 // parseDrain returns the request on the command line. The service's own settings apply to the options that are not given.
 func parseDrain(c *cli.Context, end bool) (*admin.Drain, error) {
-	ref, one, server, err := serverOf(c)
+	target := serverOf
+	if c.Bool("self") {
+		target = selfOf
+	}
+	ref, one, server, err := target(c)
 	if err != nil {
 		return nil, err
 	}
 	q := &admin.Drain{End: end, ServerDrain: admin.ServerDrain{Service: ref.Name, Server: server.Name, Then: c.String("then"),
-		IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"), AllowOutage: c.Bool("allow-outage"), Who: connect.User(), What: whatFor(c)}}
+		IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"), AllowOutage: c.Bool("allow-outage"),
+		AllowAbsent: c.Bool("allow-absent"), Who: connect.User(), What: whatFor(c)}}
 	if ref.Key != (ipvs.Key{}) {
 		q.Service = ref.Key.String()
 	}
@@ -102,6 +112,8 @@ func checkDrainOptions(c *cli.Context, q *admin.Drain) error {
 		return cmdline.UsageErrorf(c, "weight must not be 0: a drained server has weight 0 already")
 	case c.IsSet("wait") && (wait < time.Second || wait > admin.MaxDeadline):
 		return cmdline.UsageErrorf(c, "wait (%s) must be between 1s and %s", wait, admin.MaxDeadline)
+	case q.AllowAbsent && q.Service == "":
+		return cmdline.UsageErrorf(c, "--allow-absent needs SERVICE, and the name of the member")
 	case c.IsSet("wait") && q.DryRun:
 		return cmdline.UsageErrorf(c, "--wait and --dry-run exclude each other: there is nothing to wait for")
 	}
@@ -221,9 +233,27 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, q *admin.Dra
 		waited = time.Since(start).Round(100 * time.Millisecond)
 	}
 	state := cmp.Or(unavailable, errors.New(cmp.Or(last, "no progress is reported")))
-	if q.End {
-		return fmt.Errorf("not in service after %s: %w; drover explain %s shows why", waited, state, quoting.Shell(q.Server))
+	subject := quoting.Shell(q.Server)
+	if c.Bool("self") {
+		subject = "--self"
 	}
-	return fmt.Errorf("not drained after %s: %w; the drain continues, and drover explain %s shows its progress", waited, state,
-		quoting.Shell(q.Server))
+	if q.End {
+		return fmt.Errorf("not in service after %s: %w; drover explain %s shows why", waited, state, subject)
+	}
+	return fmt.Errorf("not drained after %s: %w; the drain continues, and drover explain %s shows its progress", waited, state, subject)
+}
+
+// selfOf is like serverOf for a command with --self, whose server is only known to the agent.
+func selfOf(c *cli.Context) (ref edit.Ref, ok bool, server edit.ServerRef, err error) {
+	if c.NArg() > 1 || c.IsSet("real-server") {
+		return ref, false, server, cmdline.UsageErrorf(c, "--self selects the server: name at most a service")
+	}
+	ref, ok, _, err = refOf(c, c.Args().Slice(), 1)
+	return ref, ok, server, err
+}
+
+// agentName returns the name of an agent in its cluster.
+func agentName(ctx context.Context, d *api.Client) (string, error) {
+	st, err := api.GetAgentStatus.Call(ctx, d)
+	return st.Name, err
 }

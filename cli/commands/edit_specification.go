@@ -58,7 +58,7 @@ func changeService(ctx context.Context, c *cli.Context, d *api.Client, service e
 			return err
 		}
 		in := admin.Change{Content: string(r.Text), Who: connect.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
-			AllowOutage: c.Bool("allow-outage"), AllowRejection: c.Bool("allow-rejection")}
+			AllowOutage: c.Bool("allow-outage"), AllowRejection: c.Bool("allow-rejection"), AllowAbsent: c.Bool("allow-absent")}
 		out, err := api.ApplySpecification.Call(ctx, d, in)
 		var refused *admin.Error
 		if errors.As(err, &refused) && refused.Conflict() && given == "" && try < changeTries {

@@ -268,7 +268,14 @@ func copyCommand(h initfiles.Host, files string) string {
 
 // explainHost lists the commands that copy files to a host, and start its daemons.
 func explainHost(w io.Writer, h initfiles.Host, files string) {
-	prefix, lines := commandPrefix(h.Address), []string{"# " + strings.Join(h.Roles, ", "), copyCommand(h, files)}
+	prefix, lines := commandPrefix(h.Address), []string{"# " + strings.Join(h.Roles, ", ")}
+	if files != "" {
+		lines = append(lines, copyCommand(h, files))
+	}
+	for _, pool := range h.Joined {
+		lines = append(lines, "# This adds "+pool+" to the line with pool. If the file has one pool on each line, add it by hand.",
+			commandOn(h.Address, initfiles.JoinCommand(pool)))
+	}
 	if h.Restart {
 		lines = append(lines, prefix+"drover restart realserver")
 	}

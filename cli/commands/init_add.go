@@ -199,7 +199,7 @@ func explainAdditions(w io.Writer, dir string, hosts []initfiles.Host, adviseSit
 	_, _ = fmt.Fprint(w, "Install the package on each new host, then copy the files and start the daemons as root:\n\n")
 	for _, h := range hosts {
 		var files []string
-		for _, name := range output.SortedKeys(h.Files) {
+		for _, name := range h.NewFiles() {
 			files = append(files, quoting.ShellPath(filepath.Join(dir, h.Dir, name)))
 		}
 		explainHost(w, h, strings.Join(files, " "))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
+	"github.com/drover-lb/drover/internal/cmdline"
 )
 
 func restoreCommand() *cli.Command {
@@ -15,7 +16,7 @@ func restoreCommand() *cli.Command {
 		Name: "restore", Usage: "apply a specification that drover save printed",
 		UsageText:   "drover restore [--if-version VERSION] [--dry-run] [--message TEXT] [--director ADDRESS] [FILE]",
 		Description: "Like drover apply --end-drains: only the drains in FILE remain. It reads standard input if FILE is omitted.",
-		Flags:       editFlags,
+		Flags:       cmdline.Join(editFlags, []cli.Flag{absentFlag}),
 		Action:      connect.Action(0, 1, restoreAction),
 	}
 }

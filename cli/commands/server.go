@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/api"
-	"github.com/drover-lb/drover/api/drains"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cli/connect"
@@ -22,6 +20,8 @@ func serverCommand() *cli.Command {
 	const args = "[SERVICE] SERVER"
 	const help = serviceArg + " SERVER is a name or an address, or the option -r. SERVICE/SERVER works, too."
 	const every = " Without SERVICE, the command applies to all services that have the server.\n\n"
+	const self = "With --self, it applies to this host, through its agent, and the only argument is SERVICE."
+	nameFlag := &cli.StringFlag{Name: "name", Usage: "`NAME` of the real server"}
 	return &cli.Command{
 		Name: "server", Usage: "add, edit, delete, drain and undrain real servers",
 		Subcommands: []*cli.Command{
@@ -29,21 +29,23 @@ func serverCommand() *cli.Command {
 				Name: "add", Usage: "add a real server to a service",
 				UsageText:   "drover server add [options] SERVICE ADDRESS[:PORT]",
 				Description: help + "\n\n" + editHelp,
-				Flags:       cmdline.Join(keyFlags, serverFlags, []cli.Flag{&cli.StringFlag{Name: "name", Usage: "`NAME` of the real server"}}, editFlags),
+				Flags:       cmdline.Join(keyFlags, serverFlags, []cli.Flag{nameFlag, backupFlag}, editFlags),
 				Action:      connect.Action(0, 2, addServer),
 			},
 			{
 				Name: "edit", Usage: "change options of a real server",
-				UsageText:   "drover server edit [options] " + args,
-				Description: "Unlike ipvsadm -e, it only changes the given options. " + help + every + editHelp,
-				Flags:       cmdline.Join(keyFlags, serverFlags, []cli.Flag{&cli.StringFlag{Name: "name", Usage: "`NAME` of the real server"}}, editFlags),
-				Action:      connect.Action(0, 2, editServer),
+				UsageText: "drover server edit [options] " + args,
+				Description: "Unlike ipvsadm -e, it only changes the given options. For a member of a pool, it sets the weight, the " +
+					"thresholds and --backup in the specification, which override the file of its agent. " + help + every + editHelp,
+				Flags:  cmdline.Join(keyFlags, serverFlags, []cli.Flag{nameFlag, backupFlag, resetFlag, absentFlag}, editFlags),
+				Action: connect.Action(0, 2, editServer),
 			},
 			{
 				Name: "delete", Aliases: []string{"rm"}, Usage: "delete a real server from a service, or forget a member of a pool",
 				UsageText: "drover server delete [options] " + args,
 				Description: "A member of a pool must have left, or its agent and its checks must fail. All nodes then forget it in all " +
-					"services, and its drains end. It joins again if its agent returns. The voters do not change.\n\n" + help + every + editHelp,
+					"services, and its drains and settings end. It joins again if its agent returns. The voters do not change.\n\n" +
+					help + every + editHelp,
 				Flags:  cmdline.Join(keyFlags, serverFlags[:1], editFlags),
 				Action: connect.Action(0, 2, deleteServer),
 			},
@@ -52,17 +54,18 @@ func serverCommand() *cli.Command {
 				UsageText: "drover server drain [options] " + args,
 				Description: "The drain ends some seconds after the last active connection, or at the deadline; drover status shows the progress. It continues after a " +
 					"restart of the director, and on another director. The specification keeps the weight of the server. drover apply does not end " +
-					"a drain.\n\n" +
+					"a drain. " + self + "\n\n" +
 					help + every + editHelp,
-				Flags:  cmdline.Join(keyFlags, serverFlags[:1], drainFlags, drainEditFlags()),
+				Flags:  cmdline.Join(keyFlags, serverFlags[:1], drainFlags, []cli.Flag{selfFlag, absentFlag}, drainEditFlags()),
 				Action: drainAction(false),
 			},
 			{
 				Name: "undrain", Usage: "send new connections to a drained real server again",
-				UsageText:   "drover server undrain [options] " + args,
-				Description: "A server with weight 0 gets back its previous weight from the history, or 1. A member of a pool joins it again.\n\n" + help + every + editHelp,
-				Flags:       cmdline.Join(keyFlags, serverFlags[:2], []cli.Flag{undrainWaitFlag}, drainEditFlags()),
-				Action:      drainAction(true),
+				UsageText: "drover server undrain [options] " + args,
+				Description: "A server with weight 0 gets back its previous weight from the history, or 1. A member of a pool joins it again. " +
+					self + " It then only ends drains that were started with --self.\n\n" + help + every + editHelp,
+				Flags:  cmdline.Join(keyFlags, serverFlags[:2], []cli.Flag{undrainWaitFlag, selfFlag}, drainEditFlags()),
+				Action: drainAction(true),
 			},
 		},
 	}
@@ -132,6 +135,9 @@ func serverOptions(c *cli.Context) (func(*spec.RealServer) error, error) {
 	return func(d *spec.RealServer) error {
 		if c.IsSet("name") {
 			d.Name = c.String("name")
+		}
+		if c.IsSet("backup") {
+			d.Backup = c.Bool("backup")
 		}
 		if hasWeight {
 			d.Weight = weight
@@ -215,45 +221,4 @@ func inServices(ref edit.Ref, one bool, server edit.ServerRef, f func(edit.Ref) 
 		}
 		return nil
 	}
-}
-
-// unlessMember rejects changes to a real server that is only a member of a pool, and explains where to make them.
-func unlessMember(ctx context.Context, d *api.Client, ref edit.Ref, one bool, server edit.ServerRef) edit.Change {
-	return func(s *spec.Spec) error {
-		list := s.Services
-		if one {
-			svc, err := ref.Find(s)
-			if err != nil {
-				return err
-			}
-			list = []spec.Service{*svc}
-		}
-		if slices.ContainsFunc(list, func(svc spec.Service) bool { return server.Index(&svc) >= 0 }) {
-			return nil
-		}
-		served, err := api.GetServices.Call(ctx, d)
-		if err != nil {
-			return err
-		}
-		pooled := drains.Members(served, server)
-		for i := range list {
-			if m, ok := pooled[list[i].Endpoint()]; ok {
-				return fmt.Errorf("%s is a member of the pool %s: its weight is set in its realserver.yaml, and drover server drain %s drains it", m.Name, list[i].Pool, m.Name)
-			}
-		}
-		return nil
-	}
-}
-
-func editServer(ctx context.Context, c *cli.Context, d *api.Client) error {
-	ref, one, server, err := serverOf(c)
-	if err != nil {
-		return err
-	}
-	options, err := serverOptions(c)
-	if err != nil {
-		return err
-	}
-	return changeService(ctx, c, d, ref, unlessMember(ctx, d, ref, one, server),
-		inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.EditServer(r, server, options) }))
 }

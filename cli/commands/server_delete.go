@@ -31,14 +31,15 @@ func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return err
 	}
 	var m memberState
-	if member.Node != "" || refusal != nil || strings.Contains(doc.Content, "drained") { // parsing a large specification takes long
+	namesMembers := strings.Contains(doc.Content, "drained") || strings.Contains(doc.Content, "members") // parsing may take long
+	if member.Node != "" || refusal != nil || namesMembers {
 		m = memberStateIn(doc, ref, one, server, member)
 	}
 	switch {
 	case m.inScope && refusal != nil && !m.listed:
 		return refusal
 	case !m.inScope || refusal != nil || member.Node == "" && !m.drained:
-		return changeService(ctx, c, d, ref, unlessMember(ctx, d, ref, one, server), deleteListed)
+		return changeService(ctx, c, d, ref, deleteListed)
 	}
 	q.Server, q.DryRun = cmp.Or(member.Node, server.Name), c.Bool("dry-run")
 	var edits []edit.Change
@@ -46,7 +47,7 @@ func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 		edits = append(edits, deleteListed)
 	}
 	if m.drained {
-		edits = append(edits, edit.EndMemberDrains(q.Server))
+		edits = append(edits, edit.ForgetMember(q.Server))
 	}
 	return deleteMember(ctx, c, d, doc, q, edits)
 }
@@ -55,7 +56,7 @@ func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 type memberState struct {
 	inScope bool // the command names no service, or one that may have the member
 	listed  bool // in real_servers
-	drained bool // by the name of its node
+	drained bool // or has settings, by the name of its node
 }
 
 func memberStateIn(doc *api.Document, ref edit.Ref, one bool, server edit.ServerRef, member *api.Forgotten) (m memberState) {
@@ -63,16 +64,16 @@ func memberStateIn(doc *api.Document, ref edit.Ref, one bool, server edit.Server
 	if f, err := spec.ParseSpec("", []byte(doc.Content)); err == nil { // otherwise an edit reports the error
 		s = &f.Spec
 	}
-	services, pool := s.Services, ""
+	services, pools := s.Services, []string(nil)
 	if svc, err := ref.Find(s); one && err == nil {
-		services, pool = []spec.Service{*svc}, svc.Pool
+		services, pools = []spec.Service{*svc}, svc.PoolNames()
 	} else if one && slices.ContainsFunc(s.Distribution.PoolConfigs(), func(p distconf.Pool) bool { return p.Name == ref.Name }) {
-		services, pool = nil, ref.Name
+		services, pools = nil, []string{ref.Name}
 	}
-	m.inScope = !one || pool != "" && (member.Node == "" || slices.Contains(member.Pools, pool))
+	m.inScope = !one || slices.ContainsFunc(pools, func(pool string) bool { return member.Node == "" || slices.Contains(member.Pools, pool) })
 	m.listed = slices.ContainsFunc(services, func(svc spec.Service) bool { return server.Index(&svc) >= 0 })
 	undrained := s.Clone()
-	m.drained = edit.EndMemberDrains(cmp.Or(member.Node, server.Name))(&undrained) == nil && !undrained.Equal(s)
+	m.drained = edit.ForgetMember(cmp.Or(member.Node, server.Name))(&undrained) == nil && !undrained.Equal(s)
 	return m
 }
 

@@ -78,14 +78,15 @@ const serviceArg = "SERVICE is a name, or an option of ipvsadm: -t, -u, --sctp-s
 func serviceCommand() *cli.Command {
 	vip := func(usage string) cli.Flag { return &cli.BoolFlag{Name: "vip", Usage: usage} }
 	return &cli.Command{
-		Name: "service", Aliases: []string{"svc"}, Usage: "add, edit, delete and list services",
+		Name: "service", Aliases: []string{"svc"}, Usage: "add, edit, delete and list services, and shift clients between pools",
 		Subcommands: []*cli.Command{
 			{
 				Name: "add", Usage: "add a service",
-				UsageText:   "drover service add -t|-u|--sctp-service ADDRESS:PORT | -f MARK [options] [NAME]",
-				Description: "Add real servers with drover server add, or use the members of a pool with --pool.\n\n" + editHelp,
-				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add the address to the virtual IPs")}, serviceEditFlags),
-				Action:      connect.Action(0, 1, addService),
+				UsageText: "drover service add -t|-u|--sctp-service ADDRESS:PORT | -f MARK [options] [NAME]",
+				Description: "Add real servers with drover server add, or use the members of a pool with --pool. With -t, a recipe " +
+					"also adds the UDP service of its protocol, if it has one. Other options take precedence over the recipe.\n\n" + editHelp,
+				Flags:  cmdline.Join(keyFlags, serviceFlags, recipeFlags, []cli.Flag{vip("also add the address to the virtual IPs")}, serviceEditFlags),
+				Action: connect.Action(0, 1, addService),
 			},
 			{
 				Name: "edit", Usage: "change options of a service",
@@ -94,6 +95,7 @@ func serviceCommand() *cli.Command {
 				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add its address to the virtual IPs")}, serviceEditFlags),
 				Action:      connect.Action(0, 1, editService),
 			},
+			shiftCommand(),
 			{
 				Name: "delete", Aliases: []string{"rm"}, Usage: "delete a service with its real servers",
 				UsageText:   "drover service delete [options] SERVICE",
@@ -258,8 +260,9 @@ func serviceOptions(c *cli.Context) (func(*spec.Service) error, error) {
 			s.PE = c.String("pe")
 		}
 		if c.IsSet("pool") {
-			if s.Pool = c.String("pool"); s.Pool == "none" {
-				s.Pool = ""
+			s.SetShares([]spec.Share{{Pool: c.String("pool"), Percent: 100}})
+			if s.Pool == "none" {
+				s.Pool, s.Members = "", nil
 			}
 		}
 		return nil
@@ -300,10 +303,14 @@ func addService(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return err
 	}
 	s := spec.Service{Name: c.Args().First(), Service: ipvs.Service{Key: k, Scheduler: "wlc", Netmask: uint8(k.Family.Bits())}}
-	if err := options(&s); err != nil {
-		return cli.Exit(err, 2)
+	added, err := newServices(ctx, c, d, s, options)
+	if err != nil {
+		return err
 	}
-	list := []edit.Change{edit.AddService(s)}
+	var list []edit.Change
+	for _, svc := range added {
+		list = append(list, edit.AddService(svc))
+	}
 	if c.Bool("vip") {
 		if !k.Addr.IsValid() {
 			return cmdline.UsageErrorf(c, "--vip needs a service with an address")

@@ -370,13 +370,12 @@ func TestDrainAndUndrain(t *testing.T) {
 func TestMembersOfPoolsAreKnown(t *testing.T) {
 	g := newRegistry(t, site)
 	g.services = api.Services{Services: []api.Service{{Name: "dns", Service: "UDP 192.0.2.10:53", Pool: "names", Servers: []api.Server{{Name: "n1", Node: "n1", Server: "10.0.0.21:53", Weight: 7}}}}}
-	const member = "n1 is a member of the pool names: its weight is set in its realserver.yaml, and drover server drain n1 drains it"
 	for line, want := range map[string]string{
-		"server undrain web n1":    `the service "web" has no real server "n1" (drover service list shows the existing ones)`,
-		"server edit dns n1 -w 3":  member,
-		"server edit n1 -w 3":      member,
-		"server delete dns n1":     member,
-		"server delete 10.0.0.21":  member,
+		"server undrain web n1": `the service "web" has no real server "n1" (drover service list shows the existing ones)`,
+		"server edit dns n2 -w 3": `service "dns" has no real server "n2" (--allow-absent accepts a member that has yet to join), ` +
+			"did you mean n1?",
+		"server edit n1 -m": `n1 is a member of a pool, for which --masquerading does not apply: it has the name of its agent, and the ` +
+			`forwarding of service "dns"`,
 		"server delete web n1":     `service "web" has no real server "n1": it lists a, 10.0.0.12`,
 		"server delete dns nobody": `service "dns" has no real server "nobody": it lists 10.0.0.11`,
 	} {

@@ -34,7 +34,8 @@ func statusCommand() *cli.Command {
 		UsageText: "drover status [--check | --watch] [-o FORMAT] [--director ADDRESS]",
 		Description: "The first line ends with the verdict: healthy, degraded or critical. The problems with their fixes, the VIPs and the " +
 			"services follow, shortened to one screen. -o wide shows all of them, with the traffic, and the nodes, leases and votes of a " +
-			"cluster. On a host without a director, it shows the real server's agent and the distributor.\n\n" +
+			"cluster. On a host without a director, it shows the real server as its agent and the directors see it, and the " +
+			"distributor.\n\n" +
 			"Exit status with --check: 0 healthy, 1 degraded, 2 critical, 3 unknown. Without it, the verdict does not affect the exit status.",
 		Flags: []cli.Flag{cmdline.DirectorFlag,
 			&cli.BoolFlag{Name: "check", Usage: "print only the verdict, and exit like a monitoring plugin"},

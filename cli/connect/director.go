@@ -28,9 +28,12 @@ func Action(least, most int, f func(context.Context, *cli.Context, *api.Client) 
 }
 
 // BalancerAction is like [Action] for the routes that distributors have too. Without --director, it connects to the distributor of a host
-// that has no director.
+// that has no director. With --self, it connects to the agent of this host.
 func BalancerAction(least, most int, f func(context.Context, *cli.Context, *api.Client) error) cli.ActionFunc {
 	return cmdline.WithArguments(least, most, func(c *cli.Context) error {
+		if c.Bool("self") {
+			return withDaemon(c, api.AgentSocket, f)
+		}
 		if !c.IsSet("director") && onlyDistributor() {
 			return withDaemon(c, distconf.DefaultSocket, f)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -193,9 +194,25 @@ func (s *Set) joinPools(agent *existingNode, host netip.Addr, pools []string) er
 		if _, known := h.Files[agentFile]; !known {
 			h.Roles, h.Restart = append(h.Roles, agent.options.Name), true
 		}
+		if h.Restart {
+			h.Joined = append(h.Joined, pool)
+		}
 		h.Files[agentFile] = text
 	}
 	return nil
+}
+
+// JoinCommand returns a command that adds a pool to the file of a host's agent, if that has its pools on one line, and lacks it. The rest
+// of the file stays as it is there.
+func JoinCommand(pool string) string {
+	script := fmt.Sprintf(`/^pool:[^#]*[][ ,"]%s([], "]|$)/!s/^pool: *\[?([^]#[]*[^]#[ ,])([ ,]*\])?/pool: [\1, %s]/`,
+		pool, quoting.YAML(pool))
+	return "sed -i -E " + quoting.Shell(script) + " /etc/drover/" + agentFile
+}
+
+// NewFiles returns the sorted names of the files that the host does not have yet.
+func (h *Host) NewFiles() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(h.Files)), func(name string) bool { return h.Restart && name == agentFile })
 }
 
 // withPool appends the last of pools to the key pool, and verifies the result.

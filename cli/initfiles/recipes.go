@@ -182,6 +182,10 @@ func (c *Cluster) Advice() string {
 	if r == nil {
 		return c.writesAdvice()
 	}
+	return c.adviceFor(r)
+}
+
+func (c *Cluster) adviceFor(r *recipe) string {
 	lines := []string{c.writesAdvice(), r.note, "See docs/recipes.md#" + r.section + " for the settings that the servers need."}
 	return strings.Join(slices.DeleteFunc(lines, func(s string) bool { return s == "" }), "\n")
 }

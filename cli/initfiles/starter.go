@@ -55,7 +55,9 @@ type Host struct {
 	Files   map[string]string
 	Dir     string // its directory in the set
 	Restart bool   // its agent is running, and its file has changed
-	Private bool   // its files may contain passwords
+	// Joined has the pools that its running agent joins. The file on the host may have changed since it was copied there.
+	Joined  []string
+	Private bool // its files may contain passwords
 }
 
 // ParseVIPs parses VIPs, each with an optional prefix length, and stores them in c.
@@ -398,7 +400,10 @@ func (c *Cluster) site() string {
 	b.WriteString("services:\n")
 	check := "tcp"
 	if c.Port == 80 {
-		check = "{type: http, timeout: 3s}" // the home page of a busy site can take longer than the default
+		check = "{type: http, " + httpTiming + "}"
+	}
+	if slices.Contains(httpPorts, c.Port) { // wlc counts closed connections for minutes, and so floods a server that returns
+		check += ", " + inTurn
 	}
 	members := c.memberKeys()
 	for i, v := range c.VIPs {

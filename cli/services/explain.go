@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ func Explain(list []api.Service, p output.Paint, now time.Time) string {
 		}
 		b.WriteString("\n")
 		explainRouters(&b, &s)
+		if len(s.Shares) > 0 {
+			fmt.Fprintf(&b, "  - shares of the new clients: %s\n", api.DescribeShares(s.Shares))
+		}
 		why("  ", s.Reasons)
 		explainHandshakes(&b, "  ", s.Handshakes)
 		if s.Echo == string(echo.Unverified) {
@@ -63,7 +67,7 @@ func Explain(list []api.Service, p output.Paint, now time.Time) string {
 				if s.Source != "" {
 					from = "it is listed in source " + s.Source
 				} else if !d.Listed {
-					from = fmt.Sprintf("%s is a member of the pool %s, with the VIP bound and ARP suppressed", d.Node, s.Pool)
+					from = fmt.Sprintf("%s is a member of the pool %s, with the VIP bound and ARP suppressed", d.Node, cmp.Or(d.Pool, s.Pool))
 				}
 				fmt.Fprintf(&b, "    - no problem: %s\n", from)
 			}

@@ -28,11 +28,14 @@ func Print(w io.Writer, list *api.Services, wide bool, p output.Paint, now time.
 		s := &list.Services[i]
 		row := []string{s.Name, s.Service, s.Scheduler, p.State(s.State), "-", "-", fmt.Sprint(s.Counts.Active), fmt.Sprint(s.Counts.Inactive)}
 		if wide {
-			row = append(append(row, counters(s.Counts, s.Traffic)...), "-", cmp.Or(s.Pool, "-"))
+			row = append(append(row, counters(s.Counts, s.Traffic)...), "-", cmp.Or(strings.Join(s.PoolNames(), ","), "-"))
 		}
 		remark := reasons(s.Reasons)
 		if remark == "-" && ServedBy(s) != "" {
 			remark = "served by " + ServedBy(s)
+		}
+		if len(s.Shares) > 0 {
+			remark = strings.TrimSuffix(api.DescribeShares(s.Shares)+"; "+remark, "; -")
 		}
 		t.Row(append(row, remark)...)
 		for j := range s.Servers {

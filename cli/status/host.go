@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/verdict"
 	"github.com/drover-lb/drover/cli/output"
+	"github.com/drover-lb/drover/cli/services"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/conf"
@@ -29,6 +30,9 @@ import (
 type Host struct {
 	RealServer  *api.RealServer  `json:"real_server,omitempty"`
 	Distributor *api.Distributor `json:"distributor,omitempty"`
+
+	// Seen has the services and pools with this real server, as the directors report them; nil if that is unknown.
+	Seen *api.Services `json:"real_server_services,omitempty"`
 
 	// The verdicts of these daemons.
 	RealServerVerdict, DistributorVerdict *admin.Verdict `json:"-"`
@@ -42,6 +46,11 @@ func (st *Host) FetchAgent(ctx context.Context, d *api.Client) error {
 	st.RealServer = &agent
 	if err == nil {
 		st.RealServerVerdict, err = api.GetVerdict.Call(ctx, d)
+	}
+	if err == nil && len(agent.Directors) > 0 {
+		if seen, err := api.GetServices.Call(ctx, d); err == nil { // otherwise the verdict has the reason
+			st.Seen = seen
+		}
 	}
 	return err
 }
@@ -139,7 +148,7 @@ func socketOf(name, path string) string {
 
 func (st *Host) Print(w io.Writer, p output.Paint, wide bool, now time.Time) error {
 	if st.RealServer != nil {
-		if err := printRealServer(w, st.RealServer, st.RealServerVerdict, p, now); err != nil {
+		if err := st.printRealServer(w, p, wide, now); err != nil {
 			return err
 		}
 	}
@@ -156,9 +165,9 @@ func paintVerdict(p output.Paint, v *admin.Verdict) string {
 	return p.With(verdict.Color(v.State), verdict.Text(v))
 }
 
-// printRealServer prints the VIPs of a real server, its problems, and the directors that it knows.
-func printRealServer(w io.Writer, s *api.RealServer, result *admin.Verdict, p output.Paint, now time.Time) error {
-	ready := 0
+// printRealServer prints the VIPs of a real server, its problems, its state in the services, and the directors that it knows.
+func (st *Host) printRealServer(w io.Writer, p output.Paint, wide bool, now time.Time) error {
+	s, result, ready := st.RealServer, st.RealServerVerdict, 0
 	for _, v := range s.VIPs {
 		if v.Ready {
 			ready++
@@ -185,6 +194,12 @@ func printRealServer(w io.Writer, s *api.RealServer, result *admin.Verdict, p ou
 		}
 		fmt.Fprintln(w)
 		if err := t.Write(w); err != nil {
+			return err
+		}
+	}
+	if st.Seen != nil && len(st.Seen.All()) > 0 {
+		_, _ = fmt.Fprintln(w)
+		if err := services.Print(w, &api.Services{Services: st.Seen.All()}, wide, p, now); err != nil {
 			return err
 		}
 	}

@@ -40,6 +40,7 @@ func (v *Director) printAffected(w io.Writer, rows int) error {
 		affected = collected.Result()
 	}
 	fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", all-affected.Count, all)
+	printShares(w, v.Services.Services)
 	if affected.Count == 0 {
 		return nil
 	}
@@ -95,5 +96,20 @@ func printServiceCounts(w io.Writer, list *api.Services, p output.Paint) error {
 		servers := fmt.Sprintf("%d of %d in", n.Serving, n.All)
 		t.Row(s.Name, s.Service, s.Scheduler, p.State(s.State), servers, fmt.Sprint(s.Counts.Active), fmt.Sprint(s.Counts.Inactive))
 	}
-	return t.Write(w)
+	if err := t.Write(w); err != nil {
+		return err
+	}
+	printShares(w, list.Services)
+	return nil
+}
+
+// printShares prints the shares of the first services with several pools, for a list that has no rows with them.
+func printShares(w io.Writer, list []api.Service) {
+	shown := 0
+	for i := range list {
+		if s := &list[i]; len(s.Shares) > 0 && shown < maxBriefRows {
+			_, _ = fmt.Fprintf(w, "shares of %s: %s\n", s.Name, api.DescribeShares(s.Shares))
+			shown++
+		}
+	}
 }
