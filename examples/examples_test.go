@@ -79,7 +79,7 @@ var essentialLabs = []string{
 // longLabs only run in `make soak`.
 var longLabs = []string{
 	"adaptive-weights", "replace-every-host", "partitions", "rolling-restart", "tls-tickets", "path-changes", "direct-return",
-	"safe-changes", "doctor", "takeover-midway", "notifications", "directors-lost",
+	"safe-changes", "doctor", "takeover-midway", "notifications", "directors-lost", "canary", "pool-members",
 }
 
 //test:essential
