@@ -113,7 +113,8 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 
 // withRequested corrects the state of a real server whose requested drain has not reached the reconcile loop yet.
 func withRequested(x *api.Server, requested spec.Drain) *api.Server {
-	current := x.Drain != nil && !x.Has(api.ReasonReserve) && (x.Drain.State != admin.Expired || !extends(requested, x.Drain))
+	drains := x.Drain != nil && !x.Has(api.ReasonReserve)
+	current := drains && (x.Drain.State != admin.Expired || !extends(requested, x.Drain))
 	if !requested.On || current {
 		return x
 	}

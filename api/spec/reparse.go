@@ -94,7 +94,7 @@ func interdependent(f *File) map[int]bool {
 	}
 	for i := range f.Spec.Services {
 		s := &f.Spec.Services[i]
-		if derivesMarks && s.FWMark != 0 || slices.ContainsFunc(f.Spec.Tickets, func(t PoolTickets) bool { return s.HasPool(t.Pool) }) {
+		if (derivesMarks && s.FWMark != 0) || slices.ContainsFunc(f.Spec.Tickets, func(t PoolTickets) bool { return s.HasPool(t.Pool) }) {
 			out[i] = true
 		}
 	}

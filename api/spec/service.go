@@ -430,7 +430,8 @@ func (s *serviceReader) servers() {
 	}
 	at := s.raw.Scheduler.Pos
 	limited := read.refuses || slices.ContainsFunc(s.svc.Members, func(m MemberSettings) bool { return m.Upper != 0 })
-	if sch := s.svc.Scheduler; (sch == "mh" || sch == "sh") && limited && s.svc.Flags&ipvs.Sched1 == 0 {
+	sch := s.svc.Scheduler
+	if hashes := sch == "mh" || sch == "sh"; hashes && limited && s.svc.Flags&ipvs.Sched1 == 0 {
 		s.warn(at, s.place, "scheduler %s drops connections of clients whose server is above its upper_threshold: set "+
 			"scheduler_flags: [%s-fallback]", sch, sch)
 	}

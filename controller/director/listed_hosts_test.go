@@ -15,7 +15,8 @@ func TestListedHosts(t *testing.T) {
 	f, err := spec.ParseSpec("test", []byte(`
 vips: [192.0.2.10, 192.0.2.11]
 services:
-  - {address: 192.0.2.10, port: 80, real_servers: [10.0.0.1, {address: 10.0.0.2, drain: true}, 127.0.0.1]}
+  - {address: 192.0.2.10, port: 80, real_servers: [10.0.0.1, {address: 10.0.0.2, drain: true}],
+     checks: tcp, health: {sorry_server: local}}
   - {address: 192.0.2.11, port: 80, real_servers: [{address: 10.0.0.3, forwarding: tunnel}, {address: 10.0.0.4, forwarding: masquerade}],
      checks: tcp, health: {sorry_server: 10.0.0.5}}
   - {fwmark: 1, real_servers: [10.0.0.6]}

@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/controller/plan"
@@ -64,4 +65,20 @@ func (p *pool) serving(inputs []Input, backup bool) bool {
 		}
 	}
 	return false
+}
+
+// releaseInTurn releases the regular servers, and the backup servers only if that leaves none serving. It reports whether that is the case,
+// and whether a backup server then serves.
+func (p *pool) releaseInTurn(h *spec.Health, inputs []Input, now time.Time) (onlyBackups, onBackups bool) {
+	p.release(h, inputs, now, false)
+	if p.serving(inputs, false) {
+		return false, false
+	}
+	p.release(h, inputs, now, true)
+	return true, p.serving(inputs, true)
+}
+
+func (m *member) countsForQuorum(in *Input, kept, onlyBackups bool) bool {
+	healthy := m.state == Up || kept
+	return healthy && (!in.Backup || onlyBackups)
 }

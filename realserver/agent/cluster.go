@@ -246,6 +246,14 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *agentcon
 	return nil
 }
 
+func (m *member) logLocalDirector(before, now string) {
+	if now != "" {
+		m.log.Info("this host is a director, too", "director", now)
+	} else {
+		m.log.Info("this host is no longer a director", "director", before)
+	}
+}
+
 // follow receives the VIPs of the pool from the directors, and reports their state on this host.
 func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *agentconf.Config) {
 	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key(), gossip.ListedRecord.Key())
@@ -260,12 +268,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *ag
 		m.config.Store(c)
 		m.discoverDirectors(c.Cluster)
 		if d := m.director(gossip.HardwareAddresses()); d != localDirector {
-			switch {
-			case d != "":
-				m.log.Info("this host is a director, too", "director", d)
-			default:
-				m.log.Info("this host is no longer a director", "director", localDirector)
-			}
+			m.logLocalDirector(localDirector, d)
 			localDirector = d
 			a.SetDirector(d != "")
 		}
@@ -294,15 +297,11 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *ag
 		m.serveTickets(c)
 		wakeup.Signal(m.loadWatch)
 		wakeup.Signal(m.serviceWatch)
-		var recount <-chan time.Time
-		if m.former.lingers {
-			recount = time.After(lingerInterval)
-		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.changed:
-		case <-recount:
+		case <-m.former.recount():
 		case <-records:
 			select {
 			case <-ctx.Done():

@@ -138,7 +138,8 @@ func (f *formerNeeds) update(wanted map[need]bool, complete bool, patience time.
 		used := make(map[netip.Addr]bool)
 		err := f.connections(vips, func(c listening.Connection) { used[c.Local.Addr()] = used[c.Local.Addr()] || c.Live() })
 		maps.DeleteFunc(f.until, func(n need, deadline time.Time) bool {
-			stays := now.Before(deadline) && (used[n.VIP] || err != nil) && !replacesGRE(wanted, n)
+			mayBeUsed := used[n.VIP] || err != nil
+			stays := now.Before(deadline) && mayBeUsed && !replacesGRE(wanted, n)
 			f.lingers = f.lingers || stays
 			return !wanted[n] && !stays
 		})
@@ -157,4 +158,12 @@ func replacesGRE(wanted map[need]bool, former need) bool {
 		}
 	}
 	return false
+}
+
+// recount returns a channel that reports when to count the connections again; nil while no VIP waits for them.
+func (f *formerNeeds) recount() <-chan time.Time {
+	if !f.lingers {
+		return nil
+	}
+	return time.After(lingerInterval)
 }

@@ -107,5 +107,6 @@ func (r Ref) isExactlyIn(s *spec.Spec) bool {
 
 // sameIdentity reports whether two services have the same properties that other parts of a document can refer to or conflict with.
 func sameIdentity(a, b spec.Service) bool {
-	return a.Key == b.Key && a.Name == b.Name && a.SamePools(&b) && a.Ports == b.Ports
+	sameAddress := a.Key == b.Key && a.Ports == b.Ports
+	return sameAddress && a.Name == b.Name && a.SamePools(&b)
 }

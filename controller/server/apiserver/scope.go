@@ -29,8 +29,12 @@ func checkService(u *access.User, q *drains.Request, s *spec.Spec, members []api
 		return nil
 	}
 	svc, err := q.Service.Find(s)
+	name, pools := q.Service.Name, []string{""}
+	if err == nil {
+		name, pools = svc.Name, svc.PoolNames()
+	}
 	switch {
-	case hasScope(u) && (err != nil && !u.CoversService(q.Service.Name, "") || err == nil && !u.CoversService(svc.Name, svc.PoolNames()...)):
+	case hasScope(u) && !u.CoversService(name, pools...):
 		return routes.Forbid(u, "drain or undrain in the service %s", q.Service)
 	case hasScope(u) && err != nil: // err lists all services
 		return admin.Refuse(http.StatusNotFound, "service %s does not exist (drover service list shows the services)", q.Service)

@@ -72,11 +72,12 @@ func zeroShare(svc *spec.Service, d *api.Server) api.Reason {
 // whyInReserve returns the reason for a real server that only gets no clients because of its pool's share, or because it is a backup;
 // otherwise nil.
 func whyInReserve(svc *spec.Service, r *spec.RealServer, d *api.Server, verdict *health.Verdict) *api.Reason {
+	ready := r.Weight > 0 && verdict.State != health.Down
 	switch {
 	case r.Drain.On:
 	case r.ZeroShare:
 		return new(zeroShare(svc, d))
-	case r.Backup && r.Weight > 0 && d.State != admin.In && verdict.State != health.Down:
+	case r.Backup && ready && d.State != admin.In:
 		return &api.Reason{Source: "specification", Code: api.ReasonReserve, Text: "is a backup server, and is not needed"}
 	}
 	return nil

@@ -303,10 +303,8 @@ func (v *view) entryInUse(key, server string, r *spec.RealServer) (entry, forwar
 func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.RealServer, from string) api.Server {
 	server := r.DestKey.String()
 	entry, forward := v.entryInUse(key, server, r)
-	d := api.Server{Name: r.Name, Server: server, Forward: forward, Weight: r.Weight, Backup: r.Backup}
-	if share, ok := svc.ShareOf(r); ok {
-		d.Pool = share.Pool
-	}
+	share, _ := svc.ShareOf(r)
+	d := api.Server{Name: r.Name, Server: server, Forward: forward, Weight: r.Weight, Backup: r.Backup, Pool: share.Pool}
 	progress := v.addCounters(s, key, entry, &d, from)
 	d.Reasons = append(d.Reasons, v.kernelErrors(key, d.Server)...)
 	a := v.agentAt(r.Addr)
@@ -318,9 +316,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if verdict.Rejecting && d.Drain == nil {
 		d.State = api.Out
 	}
-	if x, ok := v.loads[svc.Key][r.DestKey]; ok {
-		d.Adaptive = &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
-	}
+	d.Adaptive = v.adaptive(svc, r)
 	d.LastCheck = v.local.lastCheck(r.DestKey)
 	member := a != nil && a.name == r.Name && inPoolOf(a.agent, svc)
 	if v.isReplica(svc, r) {
@@ -330,7 +326,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	} else if why := whyInReserve(svc, r, &d, &verdict); why != nil {
 		d.Reasons = append(d.Reasons, *why)
 	} else {
-		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member && r.Weight == 0 && !svc.Member(r.Name).HasWeight)...)
+		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member && hasOwnZeroWeight(svc, r))...)
 	}
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
@@ -573,8 +569,8 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	}
 	for i := range v.agents {
 		a := &v.agents[i]
-		if a.state == rememberedState || !inPoolOf(a.agent, svc) || !a.agent.Address.IsValid() ||
-			present[a.agent.Address] || present[a.agent.SecondAddress] {
+		member := a.state != rememberedState && inPoolOf(a.agent, svc) && a.agent.Address.IsValid()
+		if !member || present[a.agent.Address] || present[a.agent.SecondAddress] {
 			continue
 		}
 		d := api.Server{Name: a.name, Node: a.name, Server: ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}.String(),
@@ -621,4 +617,18 @@ func (a *agentView) completeAbsent(svc *spec.Service, d *api.Server) {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "specification", Text: "is drained",
 			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(svc.Name), a.name)})
 	}
+}
+
+// adaptive returns what the load of a real server does to its weight; nil if its load is not used.
+func (v *view) adaptive(svc *spec.Service, r *spec.RealServer) *api.Adaptive {
+	x, ok := v.loads[svc.Key][r.DestKey]
+	if !ok {
+		return nil
+	}
+	return &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
+}
+
+// hasOwnZeroWeight reports whether a member has weight 0 from its agent, and not from the specification.
+func hasOwnZeroWeight(svc *spec.Service, member *spec.RealServer) bool {
+	return member.Weight == 0 && !svc.Member(member.Name).HasWeight
 }

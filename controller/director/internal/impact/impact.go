@@ -118,7 +118,8 @@ func serviceImpacts(old, next *spec.Spec, losses []loss.Loss, view health.View, 
 		if was := p.Was; was != nil && (lost[was.Key] != "" || p.Changed()) {
 			x := serviceImpact(was, cmp.Or(p.Now, &spec.Service{}), view[was.Key], hopes)
 			x.loss = lost[was.Key]
-			x.restores = x.restores || (hopes.rollback && p.Now == nil && hasService(next, was.Name))
+			moves := p.Now == nil && hasService(next, was.Name)
+			x.restores = x.restores || (hopes.rollback && moves)
 			out = append(out, x)
 		}
 	}
@@ -155,14 +156,16 @@ func serviceImpact(was, now *spec.Service, results *health.Service, hopes prospe
 	for i := range was.RealServers {
 		r := &was.RealServers[i]
 		state := states[r.DestKey]
-		if r.InForce() > 0 && (state == health.Up || state == health.Unknown && !stays[r.DestKey]) {
+		leavesUnchecked := state == health.Unknown && !stays[r.DestKey]
+		if r.InForce() > 0 && (state == health.Up || leavesUnchecked) {
 			before.add(r)
 		}
 		failing = failing || (r.InForce() > 0 && state == health.Down)
 	}
 	x.count(was, now, &before, &after, &untested)
 	impaired := failing || x.before < max(x.min, 1)
-	x.restores = hopes.rollback && (before.all == 0 || (impaired && x.after+x.untested >= x.before))
+	relieves := impaired && x.after+x.untested >= x.before
+	x.restores = hopes.rollback && (before.all == 0 || relieves)
 	return x
 }
 
