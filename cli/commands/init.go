@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -77,6 +78,9 @@ func initCommand() *cli.Command {
 				return fmt.Errorf("%s already exists: name another directory, or add hosts to it with --add", dir)
 			}
 			cluster, err := askForCluster(c)
+			if _, ofFile := errors.AsType[cli.ExitCoder](err); ofFile {
+				return err
+			}
 			if err != nil {
 				return cmdline.UsageErrorf(c, "%v", err)
 			}
@@ -227,7 +231,11 @@ func explainHosts(w io.Writer, dir string, c *initfiles.Cluster, hosts []initfil
 		what = "virtual IPs"
 	}
 	if c.Import != nil {
-		_, _ = fmt.Fprintln(w, "\nStop the program that manages the IPVS table now, on each director.")
+		_, _ = fmt.Fprint(w, "\nProve on each director that it would serve the same:\n\n")
+		for _, d := range c.Directors {
+			_, _ = fmt.Fprintln(w, commandOn(d.Address, proveTakeover))
+		}
+		_, _ = fmt.Fprintln(w, "\nIf that succeeds, stop the program that manages the IPVS table now, on each director.")
 	}
 	fmt.Fprintf(w, "\nThen apply the %s, and check their status:\n\n", what)
 	fmt.Fprintf(w, "%sdrover apply -f /etc/drover/site.yaml\n%sdrover status\n", first, first)
