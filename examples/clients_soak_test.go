@@ -86,6 +86,7 @@ func TestFloods(t *testing.T) {
 	for name, values := range map[string]map[string]string{
 		"syn":            {"KIND": "syn", "TARGET": "10.0.0.100:7", "ENTRIES": "65s", "NEW": "200"},
 		"syn-persistent": {"KIND": "syn", "TARGET": "10.0.0.100:80", "ENTRIES": "65s", "NEW": "200"},
+		"synack":         {"KIND": "synack", "TARGET": "10.0.0.100:7", "ENTRIES": "65s", "NEW": "200"},
 		"ack":            {"KIND": "ack", "TARGET": "10.0.0.100:7", "ENTRIES": "0s", "NEW": "0"}, // the entries last for 15 minutes
 		"udp-persistent": {"KIND": "udp", "TARGET": "10.0.0.100:53", "ENTRIES": "0s", "NEW": "0"},
 	} {

@@ -57,7 +57,8 @@ func readSockets(f *Facts) func(context.Context) (func(*Facts), error) {
 // receivesAt reports whether the socket gets the packets to an address. One on :: is assumed to accept IPv4 too.
 func (s socket) receivesAt(a netip.Addr) bool {
 	own := s.at.Addr()
-	return own == a || own == netip.IPv6Unspecified() || own.IsUnspecified() && a.Is4()
+	everywhere := own == netip.IPv6Unspecified() || (own.IsUnspecified() && a.Is4())
+	return own == a || everywhere
 }
 
 // takenBy reports whether IPVS gives the packets to the socket's port to a service.

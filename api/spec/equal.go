@@ -10,8 +10,11 @@ import (
 
 // Equal reports whether s and o have equal values in the same order; nil and empty lists are equal.
 func (s *Spec) Equal(o *Spec) bool {
+	if !slices.Equal(s.NeverBan, o.NeverBan) {
+		return false
+	}
 	return slices.Equal(s.VIPs, o.VIPs) && s.Distribution.Equal(&o.Distribution) && slices.Equal(s.Tickets, o.Tickets) && s.Timeouts == o.Timeouts &&
-		slices.EqualFunc(s.Sources, o.Sources, Source.equal) && slices.Equal(s.NeverBan, o.NeverBan) && equalServices(s.Services, o.Services)
+		slices.EqualFunc(s.Sources, o.Sources, Source.equal) && equalServices(s.Services, o.Services)
 }
 
 func equalServices(a, b []Service) bool {

@@ -4,6 +4,7 @@ package clients
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -19,14 +20,15 @@ import (
 const MaxListSize = 64 << 20
 
 var (
-	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-	comment  = regexp.MustCompile(`[#;].*|(^|\s)//.*`)
+	lineEnds    = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+	comment     = regexp.MustCompile(`[#;].*|(^|\s)//.*`)
+	addressLike = regexp.MustCompile(`\d[.:]|::`)
 	// padded matches an IPv4 address. Some lists fill each part to three digits, which are decimal.
 	padded = regexp.MustCompile(`^0*(\d+)\.0*(\d+)\.0*(\d+)\.0*(\d+)`)
 )
 
-// ParseList returns the prefixes of a block list. A line has an address, a prefix, a range FIRST-LAST, or the columns FIRST, LAST and the
-// length of their network; or it is a JSON object with the field cidr. Further columns, comments and a heading are ignored.
+// ParseList returns the prefixes of a block list. A line has an address, a prefix, a range FIRST-LAST, or the columns FIRST and LAST, or
+// ADDRESS and NETMASK; or it is a JSON object with the field cidr. Further columns, comments and a heading are ignored.
 func ParseList(name string, content []byte) (prefixes []string, err error) {
 	content, err = textfile.DecodeLenient(content)
 	if err != nil {
@@ -39,7 +41,7 @@ func ParseList(name string, content []byte) (prefixes []string, err error) {
 		if err == nil && len(entries) == 0 {
 			continue
 		}
-		heading := first && !strings.ContainsFunc(line, unicode.IsDigit)
+		heading := first && !addressLike.MatchString(line)
 		first = false
 		for _, entry := range entries {
 			var parsed []netip.Prefix
@@ -87,10 +89,33 @@ func entriesOf(line string) ([]string, error) {
 		return []string{columns[0] + "-" + columns[2]}, nil
 	case len(columns) >= 3 && isNetwork(columns[0], columns[1], columns[2]):
 		return []string{columns[0] + "/" + columns[2]}, nil
+	case maskLength(columns[1]) > 0:
+		return []string{fmt.Sprint(columns[0], "/", maskLength(columns[1]))}, nil
+	case isRange(columns) && len(columns) == 2:
+		return nil, fmt.Errorf("two addresses may be a range or two clients: write %s-%s, or each on its own line", columns[0], columns[1])
+	case isRange(columns):
+		return []string{columns[0] + "-" + columns[1]}, nil
 	case !slices.ContainsFunc(columns, func(c string) bool { _, err := parseEntry(c); return err != nil }):
 		return columns, nil // several clients on one line
 	}
 	return columns[:1], nil
+}
+
+// maskLength returns the length of a netmask such as 255.255.255.0; 0 for any other text.
+func maskLength(text string) int {
+	length, _ := net.IPMask(net.ParseIP(text).To4()).Size()
+	if !strings.HasPrefix(text, "255.") {
+		return 0
+	}
+	return length
+}
+
+// isRange reports whether a line begins with two ascending addresses, and has no third one.
+func isRange(columns []string) bool {
+	if _, err := parseEntry(columns[0] + "-" + columns[1]); err != nil {
+		return false
+	}
+	return !slices.ContainsFunc(columns[2:], func(c string) bool { _, err := parseEntry(c); return err == nil })
 }
 
 // isNetwork reports whether three columns are the first address of a network, its last, and its length.

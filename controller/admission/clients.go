@@ -10,7 +10,8 @@ import (
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
-// Bans has the banned prefixes by the name of their service, or by "" for all VIPs. It is never modified.
+// Bans has the banned prefixes by the name and by the endpoint of their service, or by "" for all VIPs. So a ban
+// follows its service if either changes. It is never modified.
 type Bans struct{ Prefixes map[string][]netip.Prefix }
 
 func (b *Bans) empty() bool { return b == nil || len(b.Prefixes) == 0 }
@@ -31,11 +32,15 @@ type clientRules struct {
 
 // newClientRules returns the rules for the lists of a site and some bans, which may be nil.
 func newClientRules(s *site, bans *Bans) *clientRules {
-	banned := func(service string) *netipx.IPSet {
+	banned := func(keys ...string) *netipx.IPSet {
 		if bans.empty() {
 			return new(netipx.IPSet)
 		}
-		return iprange.Set(bans.Prefixes[service], s.neverBan)
+		var all []netip.Prefix
+		for _, key := range keys {
+			all = append(all, bans.Prefixes[key]...)
+		}
+		return iprange.Set(all, s.neverBan)
 	}
 	r := &clientRules{scoped: newTables(1), everywhere: tablesOf(banned(""))}
 	d, scope, guarded := make(destinations), uint32(firstScope), make(map[netip.Addr]bool)
@@ -44,7 +49,7 @@ func newClientRules(s *site, bans *Bans) *clientRules {
 	}
 	for i := range s.services {
 		svc := &s.services[i]
-		own := banned(svc.name)
+		own := banned(svc.name, svc.endpoint)
 		if !svc.clients.Restricts() && len(own.Ranges()) == 0 {
 			d.addService(svc, commonScope)
 			continue

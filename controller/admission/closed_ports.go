@@ -124,7 +124,7 @@ func (r *portRules) writeDecision(w writer, f family) {
 
 	w.Label(tcp)
 	w.jumpIfTinyFragment(f, refuse)
-	w.jumpIfSYN(refuse)
+	w.jumpIfSYN(tcpACK, refuse)
 	w.Return(tcfilter.Continue)
 
 	w.Label(udp)

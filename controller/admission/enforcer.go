@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -216,7 +217,8 @@ func (e *Enforcer) update(relist bool) {
 		e.built = inputs{}
 	}
 	idle := !slices.ContainsFunc(e.filters(), func(f *filter) bool { return f.program != nil || !f.set.Idle() })
-	if now == e.built && (idle || (!relist && e.intact())) {
+	isSettled := func() bool { return idle || (!relist && e.intact()) }
+	if now == e.built && isSettled() {
 		return
 	}
 	before := e.links
@@ -247,7 +249,13 @@ func (e *Enforcer) listLinks() (err error) {
 	if err := e.host.RefreshIfChanged(); err != nil {
 		return err
 	}
-	links, err := e.host.UplinksAnd(e.file.HasVIPsOn)
+	routed := make(map[string]bool) // a route needs no address, as with unnumbered BGP, tunnels and pods
+	for _, l := range e.host.Links {
+		a := l.Attrs()
+		isUp := a.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp
+		routed[a.Name] = isUp && a.MasterIndex == 0 && l.Type() != "dummy"
+	}
+	links, err := e.host.UplinksAnd(func(name string) bool { return routed[name] || e.file.HasVIPsOn(name) })
 	if err == nil {
 		e.links = links
 	}

@@ -154,6 +154,20 @@ func TestListsOutlastTheProcess(t *testing.T) {
 	}
 }
 
+func TestListsApplyOnInterfacesWithoutAnAddress(t *testing.T) {
+	n := newNetwork(t)
+	shell(t, `ip address flush dev eth7; for a in 5 100; do ip address add 10.0.0.$a dev lo; done; ip route add 10.0.0.0/24 dev eth7`)
+	t.Cleanup(func() { shell(t, "for a in 5 100; do ip address delete 10.0.0.$a/32 dev lo; done") })
+	socket := n.listen(":53")
+	e, _ := n.start()
+	f := fileOf(t, listedSite)
+	f.Director.Interface, f.Spec.VIPs[0].Interface = "eth9", "eth9"
+	e.Enforce(f, nil)
+	if !n.arrives("10.0.0.2", socket) || n.arrives("10.0.0.3", socket) {
+		t.Error("the list does not apply")
+	}
+}
+
 func TestBansFollowTheirSourceAndAreRepaired(t *testing.T) {
 	n := newNetwork(t)
 	socket := n.listen(":53")

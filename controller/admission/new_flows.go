@@ -88,7 +88,7 @@ func (r *flowRules) write(w writer) {
 		w.findDestination(f, &r.services)
 		r.passAdmitted(w, f)
 		w.Add(asm.JNE.Imm(regProtocol, unix.IPPROTO_TCP, mark))
-		w.jumpIfSYN(refuse)
+		w.jumpIfSYN(0, refuse) // IPVS also schedules a SYN with ACK, as from a reflection attack
 		if !r.hashes {
 			w.Return(tcfilter.Continue)
 		}

@@ -43,6 +43,9 @@ services:
 		check := func(when string, from netip.Addr, want [5]string) {
 			got := [...]string{fate(from, tcp, 80, tcpSYN), fate(from, tcp, 80, tcpACK), fate(from, udp, 53, 0), fate(from, udp, 514, 0),
 				fate(from, tcp, 22, tcpSYN)}
+			if synACK := fate(from, tcp, 80, tcpSYN|tcpACK); synACK != want[0] {
+				t.Errorf("%s, %s: a SYN with ACK of %s is %s", form.Name, when, from, synACK)
+			}
 			if got != want {
 				t.Errorf("%s, %s: SYN, ACK, UDP, one_packet and SSH of %s are %v, want %v", form.Name, when, from, got, want)
 			}

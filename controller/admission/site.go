@@ -23,6 +23,7 @@ type site struct {
 // service is a service with an address.
 type service struct {
 	name       string
+	endpoint   string
 	vip        netip.Addr
 	protocol   uint8
 	own, spare []spec.PortRange // see [spec.Service.PortRanges]
@@ -60,8 +61,8 @@ func siteOf(f *spec.File, leaving []spec.Service) *site {
 
 func serviceOf(svc *spec.Service) service {
 	own, spare := svc.PortRanges()
-	return service{name: svc.Name, vip: svc.VIP(), protocol: uint8(svc.Transport()), own: own, spare: spare, clients: svc.Clients,
-		stateless: svc.Flags&(ipvs.OnePacket|ipvs.Persistent) == ipvs.OnePacket}
+	return service{name: svc.Name, endpoint: svc.Endpoint(), vip: svc.VIP(), protocol: uint8(svc.Transport()), own: own, spare: spare,
+		clients: svc.Clients, stateless: svc.Flags&(ipvs.OnePacket|ipvs.Persistent) == ipvs.OnePacket}
 }
 
 // hasLists reports whether a service restricts its clients.

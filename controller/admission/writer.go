@@ -141,12 +141,12 @@ func (w writer) findDestination(f family, t *tables) {
 	w.Add(asm.JEq.Imm(asm.R0, 0, tcfilter.Miss))
 }
 
-// jumpIfSYN jumps if a TCP segment opens a connection, or ends before its flags. Overwrites R0 to R5.
-func (w writer) jumpIfSYN(label string) {
+// jumpIfSYN jumps if a TCP segment has SYN and none of the flags in without, or ends before its flags. Overwrites R0 to R5.
+func (w writer) jumpIfSYN(without int32, label string) {
 	w.ReadOr(tcfilter.StackTransport, tcpFlags+1, label)
 	w.Add(
 		asm.LoadMem(asm.R1, asm.RFP, tcfilter.StackTransport+tcpFlags, asm.Byte),
-		asm.And.Imm(asm.R1, tcpSYN|tcpACK),
+		asm.And.Imm(asm.R1, tcpSYN|without),
 		asm.JEq.Imm(asm.R1, tcpSYN, label),
 	)
 }

@@ -108,7 +108,7 @@ func (s *Service) recordOf(by Caller, q *api.BanRequest, now time.Time) (r *reco
 	if q.Seconds > 0 {
 		r.Until = r.Since.Add(time.Duration(q.Seconds) * time.Second)
 	}
-	r.Service, err = s.serviceName(q.Service)
+	r.Service, r.Endpoint, err = s.service(q.Service)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -157,19 +157,20 @@ func withoutPrivate(list []netip.Prefix) (public []netip.Prefix, notes []string)
 	return public, notes
 }
 
-// serviceName returns the name of the service that a text identifies; "" for "".
-func (s *Service) serviceName(text string) (string, error) {
+// service returns the name and the endpoint of the service that a text identifies; "" for "".
+func (s *Service) service(text string) (name, endpoint string, err error) {
 	if text == "" {
-		return "", nil
+		return "", "", nil
 	}
 	svc, err := edit.Ref{Name: text}.Find(s.o.Specification())
 	switch {
 	case err != nil:
-		return "", admin.WithNotMade(admin.Refuse(http.StatusNotFound, "service %.200q does not exist: drover service list shows them", text))
+		err = admin.Refuse(http.StatusNotFound, "service %.200q does not exist: drover service list shows them", text)
+		return "", "", admin.WithNotMade(err)
 	case !svc.VIP().IsValid():
-		return "", invalid("service %q has only an fwmark, whose packets are unknown: ban without --service", svc.Name)
+		return "", "", invalid("service %q has only an fwmark, whose packets are unknown: ban without --service", svc.Name)
 	}
-	return svc.Name, nil
+	return svc.Name, svc.Endpoint(), nil
 }
 
 func countPrefixes(records []*record) (n int) {
@@ -194,7 +195,7 @@ func planBan(s *set, q *record, by Caller, origin string) (*delta, error) {
 		}
 	}
 	prefixes, singles := 0, 0
-	for r := range s.all() {
+	for r := range s.inForce() {
 		_, named := wanted[r.Prefixes[0]]
 		repeated := named && [...]string{r.List, r.User, r.Service, r.Reason} == [...]string{"", q.User, q.Service, q.Reason}
 		sameList := q.List != "" && r.List == q.List
@@ -239,18 +240,19 @@ func (s *Service) Unban(ctx context.Context, by Caller, q *api.UnbanRequest) (*a
 	if (len(prefixes) == 0) == (q.List == "") {
 		return nil, invalid("expected either prefixes, or the name of a list")
 	}
-	service, _ := s.serviceName(q.Service)
+	service, endpoint, _ := s.service(q.Service)
 	service = cmp.Or(service, q.Service) // a ban outlasts its service
 	within := iprange.Set(prefixes, nil)
 	selected := func(r *record) bool {
 		named := r.List == q.List && (q.List != "" || within.ContainsPrefix(r.Prefixes[0]))
-		return named && cmp.Or(service, r.Service) == r.Service && cmp.Or(q.Reason, r.Reason) == r.Reason
+		ofService := service == "" || r.isFor(service, endpoint)
+		return named && ofService && cmp.Or(q.Reason, r.Reason) == r.Reason
 	}
 	out := new(api.BansChanged)
 	out.Notes, err = s.commit(ctx, func(x *set) (*delta, error) {
 		d := new(delta)
 		var foreign *record
-		for r := range x.all() {
+		for r := range x.inForce() {
 			switch {
 			case !selected(r):
 			case by.controls(r):
@@ -269,7 +271,8 @@ func (s *Service) Unban(ctx context.Context, by Caller, q *api.UnbanRequest) (*a
 	}
 	s.o.Store.read(func(x *set) {
 		out.Remaining = overlapping(x, within.OverlapsPrefix, func(r *record) bool {
-			return by.controls(r) && (service == "" || cmp.Or(r.Service, service) == service)
+			applies := service == "" || r.Service == "" || r.isFor(service, endpoint)
+			return by.controls(r) && applies
 		})
 	})
 	if out.Changed > 0 {
@@ -282,7 +285,7 @@ func (s *Service) Unban(ctx context.Context, by Caller, q *api.UnbanRequest) (*a
 func (s *Service) List(by Caller) []api.Ban {
 	out := []api.Ban{}
 	s.o.Store.read(func(x *set) {
-		for r := range x.all() {
+		for r := range x.inForce() {
 			if by.controls(r) {
 				out = append(out, r.ban())
 			}

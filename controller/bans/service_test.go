@@ -280,3 +280,31 @@ func TestFullDiskStopsNoBan(t *testing.T) {
 		}
 	})
 }
+
+func TestAClockThatIsAheadLiftsNoBan(t *testing.T) {
+	inSite(t, func(s *site) {
+		d1, d2 := s.start("d1"), s.start("d2")
+		if _, err := d1.Ban(s.t.Context(), root, &api.BanRequest{Prefixes: []string{"203.0.113.1"}, Seconds: 3600}); err != nil {
+			s.t.Fatal(err)
+		}
+		d2.o.Store.expire(time.Now().Add(2 * time.Hour))
+		time.Sleep(2 * time.Minute)
+		s.expect("after the clock was set back", "[203.0.113.1/32]", d1, d2)
+	})
+}
+
+func TestBansFollowARenamedService(t *testing.T) {
+	inSite(t, func(s *site) {
+		d, q := s.start("d1"), &api.BanRequest{Prefixes: []string{"203.0.113.1"}, Service: "web"}
+		if _, err := d.Ban(s.t.Context(), root, q); err != nil {
+			s.t.Fatal(err)
+		}
+		s.spec.Services[0].Name = "www"
+		if got := d.o.Store.Banned().Prefixes[s.spec.Services[0].Endpoint()]; len(got) != 1 {
+			s.t.Errorf("the endpoint has the bans %v", got)
+		}
+		if out, err := d.Unban(s.t.Context(), root, &api.UnbanRequest{Prefixes: q.Prefixes, Service: "www"}); err != nil || out.Changed != 1 {
+			s.t.Errorf("got %+v, %v", out, err)
+		}
+	})
+}

@@ -25,6 +25,7 @@ type record struct {
 	Prefixes []netip.Prefix `json:"prefixes"`
 	List     string         `json:"list,omitempty"`
 	Service  string         `json:"service,omitempty"`
+	Endpoint string         `json:"endpoint,omitempty"` // of Service, which may be renamed
 	Reason   string         `json:"reason,omitempty"`
 	By       string         `json:"by"`
 	User     string         `json:"user,omitempty"` // of the TLS listener; "" for the socket
@@ -33,6 +34,11 @@ type record struct {
 }
 
 func (r *record) expired(now time.Time) bool { return !r.Until.IsZero() && !now.Before(r.Until) }
+
+// isFor reports whether r is limited to a service, under its current or a former name.
+func (r *record) isFor(name, endpoint string) bool {
+	return r.Service == name || (endpoint != "" && r.Endpoint == endpoint)
+}
 
 // outlasts reports whether r ends no earlier than o.
 func (r *record) outlasts(o *record) bool {
@@ -66,6 +72,7 @@ func (d *delta) empty() bool { return len(d.Add)+len(d.Drop)+len(d.Seen) == 0 }
 type set struct {
 	records map[string][]*record // by origin, in ascending order
 	seen    numbers
+	now     time.Time // of the last call of [Store.expire]
 }
 
 func newSet() *set { return &set{records: make(map[string][]*record), seen: make(numbers)} }
@@ -101,6 +108,17 @@ func (s *set) apply(d *delta) {
 	}
 	for origin, gone := range dropped {
 		s.records[origin] = slices.DeleteFunc(s.records[origin], func(r *record) bool { return gone[r.Number] })
+	}
+}
+
+// inForce returns the records that have not expired.
+func (s *set) inForce() iter.Seq[*record] {
+	return func(yield func(*record) bool) {
+		for r := range s.all() {
+			if !r.expired(s.now) && !yield(r) {
+				return
+			}
+		}
 	}
 }
 

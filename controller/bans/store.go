@@ -55,8 +55,11 @@ func (s *Store) Banned() *admission.Bans {
 	defer s.mu.Unlock()
 	if s.banned == nil {
 		s.banned = &admission.Bans{Prefixes: make(map[string][]netip.Prefix)}
-		for r := range s.set.all() {
+		for r := range s.set.inForce() {
 			s.banned.Prefixes[r.Service] = append(s.banned.Prefixes[r.Service], r.Prefixes...)
+			if r.Endpoint != "" {
+				s.banned.Prefixes[r.Endpoint] = append(s.banned.Prefixes[r.Endpoint], r.Prefixes...)
+			}
 		}
 	}
 	return s.banned
@@ -127,23 +130,39 @@ func (s *Store) storageError() error {
 	return s.unstored
 }
 
-// expire removes the expired bans, and returns when the next one ends; zero if none does. The next start would also remove them, so
-// that needs no write.
+// keepExpired is how long an expired ban stays in the set. Other directors take its removal for an unban, and the clock of one can be hours
+// ahead after a boot.
+const keepExpired = 24 * time.Hour
+
+// expire ends the expired bans, and returns when the next one ends; zero if none does. The next start would do the same, so that needs no
+// write.
 func (s *Store) expire(now time.Time) (next time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var d delta
+	kept := 0
 	for r := range s.set.all() {
+		if r.expired(now) != r.expired(s.set.now) {
+			s.banned = nil
+			wakeup.Signal(s.changed)
+		}
 		switch {
 		case r.expired(now):
-			d.Drop = append(d.Drop, r.id)
+			kept += len(r.Prefixes)
+			if r.expired(now.Add(-keepExpired)) || kept > api.MaxBannedPrefixes {
+				d.Drop = append(d.Drop, r.id)
+			}
 		case r.Until.IsZero():
 		case next.IsZero() || r.Until.Before(next):
 			next = r.Until
 		}
 	}
+	s.set.now = now.Round(0)
 	if !d.empty() {
 		s.applyLocked(&d)
+	}
+	if next.IsZero() && kept > 0 {
+		return now.Add(keepExpired) // the clock may be set back
 	}
 	return next
 }
@@ -161,7 +180,7 @@ const maxOverlapping = 16
 
 // overlapping returns some of the selected records that have a prefix which satisfies overlaps.
 func overlapping(s *set, overlaps func(netip.Prefix) bool, selected func(*record) bool) (out []api.Ban) {
-	for r := range s.all() {
+	for r := range s.inForce() {
 		for _, p := range r.Prefixes {
 			if len(out) < maxOverlapping && overlaps(p) && selected(r) {
 				b := r.ban()

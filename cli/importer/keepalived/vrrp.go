@@ -77,7 +77,8 @@ func (c *converter) startProblem(v *instance) string {
 // acceptsStrictly reports whether accept applies to an instance in strict mode. That needs version 3 of VRRP, which IPv6 implies.
 func (c *converter) acceptsStrictly(n *Node) bool {
 	version, vips := cmp.Or(n.get("version"), c.globals.get("vrrp_version")), n.entries("virtual_ipaddress")
-	return n.find("accept") != nil && (version != nil && version.arg(0) == "3" || len(vips) > 0 && strings.Contains(vips[0].Words[0], ":"))
+	isVersion3, isIPv6 := version != nil && version.arg(0) == "3", len(vips) > 0 && strings.Contains(vips[0].Words[0], ":")
+	return n.find("accept") != nil && (isVersion3 || isIPv6)
 }
 
 // isMaster reports whether an instance starts as MASTER, which a later line does not undo.

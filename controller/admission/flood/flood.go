@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller/admission"
+	"github.com/drover-lb/drover/internal/conf/iprange"
 	"github.com/drover-lb/drover/internal/host/memlimit"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -120,6 +121,9 @@ func (g *Guard) examine(ctx context.Context, now time.Time) time.Duration {
 		g.pressure.addFlows(scheduled-g.scheduled, now.Sub(g.examined), now)
 	}
 	g.examined, g.scheduled = now, scheduled
+	if g.pressure.rate == 0 && !g.receivesClients() {
+		g.pressure.observed = 0
+	}
 	if c, _ := g.smallestCapacity(); g.pressure.armed(now) || g.counted.outdated(scheduled, memory, c) {
 		g.countEntries(ctx, memory)
 	}
@@ -234,6 +238,9 @@ func (g *Guard) refresh(c Capacity, smallest string, now time.Time) {
 	}
 	if g.source.IsValid() {
 		d.Cause += fmt.Sprintf("; most are from %s", g.source)
+	}
+	own := slices.Concat(iprange.NotPublic, g.o.Specification().NeverBan)
+	if g.source.IsValid() && !slices.ContainsFunc(own, g.source.Overlaps) {
 		d.Fix = fmt.Sprintf("if that is a flood, run drover ban %s --for 1h; %s", g.source, d.Fix)
 	}
 	g.report(severity, problem.TableFull.New(d))

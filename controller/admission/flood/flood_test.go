@@ -145,7 +145,8 @@ func TestFloodsEndBeforeTheMemory(t *testing.T) {
 					d1 := start(t, net, "d1", &host{total: total, programs: 100 * mib, active: true})
 					d2 := start(t, net, "d2", &host{total: 384 * mib, programs: 100 * mib})
 					r := play(x, 100*time.Second, d1, d2)
-					if r.leastFree < 16*mib || r.refusedServed > 0 || r.warned == 0 || r.warned >= r.refused {
+					warnedInTime := r.warned > 0 && r.warned < r.refused
+					if r.leastFree < 16*mib || r.refusedServed > 0 || !warnedInTime {
 						t.Errorf("got %+v", r)
 					}
 					d2.locked(func() {

@@ -16,15 +16,18 @@ const (
 	// A rate of new flows is a surge if it exceeds surgeFactor times its average over baselineTime by minSurge per second.
 	surgeFactor, minSurge = 4, 100
 	baselineTime          = 10 * time.Minute
+	// The first flows of a director that begins to get clients set its average.
+	warmUp = 2 * time.Second
 	// calmAfter is how long a state outlasts its condition, so that the waves in which entries expire do not end it.
 	calmAfter = 15 * time.Second
 )
 
 // pressure follows the growth of the table. It is a pure state machine.
 type pressure struct {
-	rate, baseline float64   // new flows per second
-	peak           float64   // the highest rate since the filter was last unneeded
-	surgeSince     time.Time // zero without a surge
+	rate, baseline float64       // new flows per second
+	peak           float64       // the highest rate since the filter was last unneeded
+	surgeSince     time.Time     // zero without a surge
+	observed       time.Duration // since this director gets clients
 
 	// The last times at which the condition of each state held.
 	near, alarming, refusing time.Time
@@ -36,6 +39,10 @@ func (p *pressure) addFlows(n uint64, period time.Duration, now time.Time) {
 		return
 	}
 	p.rate = float64(n) / period.Seconds()
+	if p.observed < warmUp {
+		p.baseline = max(p.baseline, p.rate)
+	}
+	p.observed += period
 	switch surge := p.rate > surgeFactor*p.baseline+minSurge; {
 	case !surge:
 		p.surgeSince = time.Time{}

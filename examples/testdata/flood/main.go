@@ -1,5 +1,5 @@
-// Command flood sends new flows from forged addresses in 198.18.0.0/15 until it is stopped. Its arguments are syn, ack or udp, and the
-// IPv4 address and port of a service. With ack, each SYN is followed by an ACK. It must only run on a host of a lab.
+// Command flood sends new flows from forged addresses in 198.18.0.0/15 until it is stopped. Its arguments are syn, synack, ack or udp, and
+// the IPv4 address and port of a service. With ack, each SYN is followed by an ACK. It must only run on a host of a lab.
 package main
 
 import (
@@ -28,7 +28,7 @@ func main() {
 		log.Fatal(err)
 	}
 	to := &unix.SockaddrInet4{Addr: target.Addr().As4()}
-	flags := map[string][]byte{"syn": {syn}, "ack": {syn, ack}, "udp": {0}}[kind]
+	flags := map[string][]byte{"syn": {syn}, "synack": {syn | ack}, "ack": {syn, ack}, "udp": {0}}[kind]
 	for n := uint32(0); ; n++ {
 		for _, f := range flags {
 			_ = unix.Sendto(socket, packet(n, target, f), 0, to) // full queues are expected

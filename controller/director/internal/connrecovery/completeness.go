@@ -63,7 +63,8 @@ func (r *Recall) Lacks() bool { return r.o.Sync && (r.Recovering() || !r.copy.lo
 // MissesConnections implements [controller.Witnesses].
 func (r *Recall) MissesConnections() bool {
 	c := r.copy.load()
-	return !r.o.Founding() && (!r.o.Sync || !c.lost.IsZero() || len(c.silent) > 0)
+	incomplete := !r.o.Sync || !c.lost.IsZero() || len(c.silent) > 0
+	return incomplete && !r.o.Founding()
 }
 
 // Report returns the state of a table for the other directors; nil without synchronisation.
