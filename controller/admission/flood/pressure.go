@@ -1,6 +1,7 @@
 package flood
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/drover-lb/drover/controller/admission"
@@ -30,7 +31,7 @@ type pressure struct {
 	observed       time.Duration // since this director gets clients
 
 	// The last times at which the condition of each state held.
-	near, alarming, refusing time.Time
+	surged, near, alarming, refusing time.Time
 }
 
 // addFlows records the number of flows that IPVS has scheduled in the period that ends now.
@@ -43,11 +44,10 @@ func (p *pressure) addFlows(n uint64, period time.Duration, now time.Time) {
 		p.baseline = max(p.baseline, p.rate)
 	}
 	p.observed += period
-	switch surge := p.rate > surgeFactor*p.baseline+minSurge; {
-	case !surge:
+	if p.rate > surgeFactor*p.baseline+minSurge {
+		p.surged, p.surgeSince = now, cmp.Or(p.surgeSince, now.Add(-period))
+	} else if now.Sub(p.surged) >= calmAfter { // after a shorter pause, the flood's earlier sources would count as known clients
 		p.surgeSince = time.Time{}
-	case p.surgeSince.IsZero():
-		p.surgeSince = now.Add(-period)
 	}
 	p.baseline += (p.rate - p.baseline) * min(float64(period)/float64(baselineTime), 1)
 	if p.armed(now) {
