@@ -175,6 +175,7 @@ func TestDirectives(t *testing.T) {
 		{vrrp, "strict_mode\naccept\nversion 3", "not_translated: []"},
 		{"global_defs {\nvrrp_strict\nvrrp_version 3\n}\n" + vrrp, "accept", "not_translated: []"},
 		{strings.ReplaceAll(vrrp, "192.0.2.10/24", "2001:db8::10/64"), "strict_mode\naccept", "not_translated: []"},
+		{misc, "misc_path \"pidof nginx || systemctl stop keepalived\"", "it stops keepalived"},
 		{vrrp, "no_accept", "interface: eth0, other_ports: closed}"},
 		{vrrp, "no_accept\naccept", "interface: eth0}"},
 		{vrrp, "no_accept\npriority 255", "interface: eth0}"},

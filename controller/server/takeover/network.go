@@ -80,7 +80,7 @@ func readAddresses() (out []address, err error) {
 	return out, nil
 }
 
-// keepExtra clears extra for the addresses of an interface that are probably its own. The kernel lists IPv6 addresses newest first.
+// keepExtra clears extra for the oldest address of each family of an interface. The kernel lists IPv6 addresses newest first.
 func keepExtra(list []address) {
 	for i := range list {
 		a, older := &list[i], list[:i]
@@ -88,7 +88,7 @@ func keepExtra(list []address) {
 			older = list[i+1:]
 		}
 		a.extra = a.extra && slices.ContainsFunc(older, func(o address) bool {
-			return o.Contains(a.Addr()) || (a.IsSingleIP() && o.Addr().Is4() == a.Addr().Is4())
+			return o.Addr().Is4() == a.Addr().Is4()
 		})
 	}
 }
