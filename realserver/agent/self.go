@@ -58,6 +58,8 @@ func (m *member) Services(ctx context.Context) (*api.Services, error) {
 	if m == nil {
 		return nil, errNoCluster
 	}
+	ctx, cancel := context.WithTimeout(ctx, viewTimeout) // for all directors: monitoring agents wait for about 10 s
+	defer cancel()
 	out, err := m.askDirectors(ctx, api.SelfRequest{})
 	return out.Services, err
 }

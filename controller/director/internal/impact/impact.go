@@ -51,8 +51,9 @@ func (i *impact) outage() (o Outage, ok bool) {
 	default:
 		return o, false
 	}
-	o.Text, o.Limited = strings.TrimSuffix(o.Text, ","), i.min > 0 && !i.restores
-	if o.Limited {
+	shiftsToNobody := i.pool != "" && i.after == 0
+	o.Text, o.Limited = strings.TrimSuffix(o.Text, ","), (i.min > 0 || shiftsToNobody) && !i.restores
+	if o.Limited && i.min > 0 {
 		o.Text += fmt.Sprintf(", and has min_servers: %d", i.min)
 	}
 	return o, true
