@@ -22,6 +22,7 @@ type SourceReport struct {
 type SourceFeedback struct {
 	_             extensible
 	Agreed        bool                    `json:"agreed"`         // every director receives reports with only these settings
+	ClientLists   bool                    `json:"client_lists"`   // all directors support the key clients of a service
 	InUse         []netip.Addr            `json:"in_use"`         // the probed addresses that other hosts answer for
 	OtherServices []string                `json:"other_services"` // the names that the specification and other sources use
 	Outages       map[string]SourceOutage `json:"outages"`        // by name, the services that no real server is known to serve

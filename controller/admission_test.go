@@ -25,7 +25,7 @@ type fakeAdmission struct {
 }
 
 func (a *fakeAdmission) Enforce(f *spec.File, leaving []spec.Service) admission.State {
-	a.kernel.Note(fmt.Sprint("enforce ", len(f.Spec.Services), "+", len(leaving)))
+	a.kernel.Note("enforce %d+%d", len(f.Spec.Services), len(leaving))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.state

@@ -50,7 +50,7 @@ func TestMembersOfSeveralPools(t *testing.T) {
 	}
 	for keys, want := range map[string]string{
 		"pool: {web: 95, canary: 5, old: 0}": "a web 5, b web 5, c canary 5, d old 0 zero",
-		"pool: {web: 100, canary: 0}":        "a web 5, b web 5, c web 5",
+		"pool: {web: 100, canary: 0}":        "a web 5, b web 5, c canary 0 zero",
 		"pool: {canary: 100}":                "c  5",
 		"pool: web, members: [{name: a, weight: 0}, {name: b, upper_threshold: 9, backup: true}, " +
 			"{name: c, drain: {self: true}}, {name: x}]": "a  0, b  5 9 backup, c  5 drained",

@@ -32,13 +32,14 @@ func banCommand() *cli.Command {
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, TakesFile: true, Usage: "read a block list from `FILE`; - is the standard input"},
 			&cli.StringFlag{Name: "list", Usage: "the `NAME` of that block list"},
 			&cli.BoolFlag{Name: "force", Usage: "accept prefixes wider than /8, or IPv6 /16"},
-			cmdline.DirectorFlag, output.OutputFlag,
+			cmdline.DirectorFlag, resultFlag,
 		},
 		Action: cmdline.WithArguments(0, math.MaxInt, banAction),
 	}
 }
 
-// checkNamed rejects options with an empty value, as from an unset variable, which would widen the command.
+// checkNamed rejects options with an empty value, as from an unset variable, which would widen the command, and
+// invalid arguments.
 func checkNamed(c *cli.Context, names ...string) error {
 	for _, name := range names {
 		if c.IsSet(name) && c.String(name) == "" {
@@ -50,7 +51,7 @@ func checkNamed(c *cli.Context, names ...string) error {
 			return cmdline.UsageErrorf(c, "%v", err)
 		}
 	}
-	return nil
+	return checkResultFormat(c)
 }
 
 func banAction(c *cli.Context) error {
@@ -98,12 +99,23 @@ func countPrefixes(n int) string {
 	return fmt.Sprintf("%d prefixes", n)
 }
 
+// bansReport has no version, because bans are no part of the specification.
+type bansReport struct {
+	changeReport
+	Prefixes  int       `json:"prefixes"`
+	Remaining []api.Ban `json:"remaining,omitempty"`
+}
+
 func printBansChanged(c *cli.Context, out *api.BansChanged, text string) error {
 	for _, note := range out.Notes {
 		fmt.Fprintln(c.App.ErrWriter, "note:", note)
 	}
-	if done, err := output.PrintAs(c.App.Writer, c.String("output"), out); done {
-		return err
+	if wantsJSON(c) {
+		report := bansReport{newChangeReport(""), out.Changed, out.Remaining}
+		if out.Changed > 0 {
+			report.add("%s", text)
+		}
+		return output.PrintJSON(c.App.Writer, report)
 	}
 	_, err := fmt.Fprintln(c.App.Writer, text)
 	return err
@@ -119,7 +131,7 @@ func unbanCommand() *cli.Command {
 			&cli.StringFlag{Name: "service", Usage: "only the bans for the service `NAME`"},
 			&cli.StringFlag{Name: "reason", Usage: "only the bans with the reason `TEXT`"},
 			&cli.StringFlag{Name: "list", Usage: "remove the block list `NAME`"},
-			cmdline.DirectorFlag, output.OutputFlag,
+			cmdline.DirectorFlag, resultFlag,
 		},
 		Action: cmdline.WithArguments(0, math.MaxInt, func(c *cli.Context) error {
 			if err := checkNamed(c, "service", "list", "reason"); err != nil {

@@ -23,7 +23,7 @@ var withoutReport = []string{
 	"status", "explain", "events", "checks", "top", "members", "history", "save", "diff", "validate", "schema", "openapi",
 	"list", "plan", "arp",
 	"route", "compare", "import", "version", "service list", "service show", "keys list", "tickets list", "tickets check", "notify", "page",
-	"token",
+	"token", "bans",
 	// They do not act on a cluster or its hosts.
 	"lab", "man", "completion",
 	// It has the options and output of ipvsadm.
@@ -38,6 +38,7 @@ var changingCommands = map[string]string{
 	"service shift": "web green=5",
 	"server add":    "web 10.0.0.99", "server edit": "-w 7 web1", "server delete": "web1", "server drain": "web1", "server undrain": "web2",
 	"apply": "-f DIR/site.yaml", "restore": "DIR/site.yaml", "rollback": "1.1", "timeouts": "900 0 0", "zero": "",
+	"ban": "203.0.113.7", "unban": "203.0.113.7",
 	"promote": "d2", "stepdown": "", "maintenance": "on", "restart": "speaker", "voters force": "",
 	"tickets rotate": "", "tickets revoke": "", "certificates": "--retry --socket URL",
 	"keys generate": "DIR/new.key", "keys add": "--nodes d1 bb", "keys use": "bb", "keys remove": "bb",
@@ -65,6 +66,8 @@ func routedDirector(t *testing.T, overrides map[string]string) string {
 		"POST /v1/handover":           `{"node":"d1","spec":{"version":"1.2"},"groups":[{"name":"default","active":"d2"}]}`,
 		"GET /v1/timeouts":            `[{"node":"d1","tcp":60}]`,
 		"PUT /v1/timeouts":            `[{"node":"d1","tcp":900}]`,
+		"POST /v1/bans":               `{"changed":1}`,
+		"POST /v1/bans/lift":          `{"changed":1}`,
 		"POST /v1/voters/force":       `{"voters":["d1"]}`,
 		"POST /v1/tickets":            `[{"pool":"web","key":2}]`,
 		"POST /v1/certificates/retry": `{"names":["www.example.com"]}`,
@@ -140,7 +143,7 @@ func TestEveryChangeHasAJSONReport(t *testing.T) {
 				if status != 0 {
 					t.Fatalf("exit status %d, %s", status, errs)
 				}
-				local := slices.Contains([]string{"init", "restart", "keys generate", "certificates"}, name)
+				local := slices.Contains([]string{"init", "restart", "keys generate", "certificates", "ban", "unban"}, name)
 				if r := decodeReport(t, out); !r.Changed || len(r.Changes) == 0 || local != (r.Version == "") {
 					t.Errorf("unexpected report:\n%s", out)
 				}

@@ -527,8 +527,9 @@ func TestExplainAcceptsAllNames(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"dns a":      `service dns has no real server "a" (it has none)`,
-		"192.0.2.12": `no service or real server is called "192.0.2.12" (drover service list -o name lists them)`,
+		"dns a": `service dns has no real server "a" (it has none)`,
+		"192.0.2.12": `no service or real server is called "192.0.2.12" (drover service list -o name lists them); ` +
+			"for a client, use drover explain --client 192.0.2.12",
 	} {
 		if status, out, errs := drover(t.Context(), "", words("explain "+line)...); status != 1 || out != "" || errs != "drover: "+want+"\n" {
 			t.Errorf("%s: %d, %q, %q", line, status, out, errs)

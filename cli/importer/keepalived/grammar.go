@@ -100,7 +100,7 @@ var instanceLevel = levelOf(vrrpKeywords, tracking, level{
 	all(keyword{list: true, serves: true, value: noArguments}, "virtual_ipaddress virtual_ipaddress_excluded"),
 	all(listed, "unicast_peer virtual_routes virtual_rules"),
 	all(valued, "advert_int preempt_delay mcast_src_ip unicast_src_ip lvs_sync_daemon_interface"),
-	all(plain, "preempt nopreempt use_vmac use_vmac_addr use_ipvlan"),
+	all(plain, "accept no_accept preempt nopreempt use_vmac use_vmac_addr use_ipvlan"),
 )
 
 var scriptLevel = levelOf(nil,

@@ -199,7 +199,7 @@ func TestKindsOfEvents(t *testing.T) {
 		t.Errorf("found only %v", seen)
 	}
 	byConstant := []string{notifyconf.Role, notifyconf.Health, notifyconf.Drain, notifyconf.Weights, notifyconf.Reload, notifyconf.Notify,
-		notifyconf.Verdict, notifyconf.RoleHook}
+		notifyconf.Verdict, notifyconf.RoleHook, notifyconf.Ban}
 	for _, k := range notifyconf.Kinds {
 		if !seen[k] && !slices.Contains(byConstant, k) {
 			t.Errorf("no event has the kind %s", k)
