@@ -16,9 +16,9 @@ func (g *vipGroups) noteTakeover(group string) bool {
 	return lacking
 }
 
-// expectsUnknown reports whether IPVS should schedule the segments of unknown TCP connections, which lets a scheduler that hashes find their
-// servers again. Each stray ACK then also leaves an entry for the whole TCP timeout. So a director only does that for one such timeout
-// after a takeover with an incomplete table, and as a standby, which gets no packets and must be ready for one.
+// expectsUnknown reports whether IPVS should schedule the segments of unknown TCP connections, which lets a scheduler that hashes find
+// their servers again. Each stray ACK then also leaves an entry for the whole TCP timeout. So a director only does that for one such
+// timeout after a takeover with an incomplete table, and as a standby, which gets no packets and must be ready for one.
 func (g *vipGroups) expectsUnknown(ctx context.Context) bool {
 	if !g.roleSet().anyActive() {
 		return true

@@ -18,8 +18,9 @@ func TestOpenPorts(t *testing.T) {
 		sockets = append(sockets, socket{netip.MustParseAddrPort(text), ipvs.TCP})
 	}
 	sockets = append(sockets, socket{netip.MustParseAddrPort("0.0.0.0:80"), ipvs.UDP})
+	all := []string{"TCP port 22", "TCP port 82", "TCP port 83", "UDP port 80"}
 	for text, want := range map[string][]string{
-		"{vips: [192.0.2.10], services: [" + web + "]}":                                       {"TCP port 22", "TCP port 82", "TCP port 83", "UDP port 80"},
+		"{vips: [192.0.2.10], services: [" + web + "]}":                                       all,
 		"{vips: [{address: 192.0.2.10, other_ports: closed}], services: [" + web + "]}":       nil,
 		"{vips: [192.0.2.10], services: []}":                                                  nil,
 		"{vips: [192.0.2.10], services: [" + web + ", {fwmark: 1, real_servers: []}]}":        nil,

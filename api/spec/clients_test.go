@@ -44,8 +44,8 @@ func TestClients(t *testing.T) {
 
 func TestInvalidRestrictionsOfClients(t *testing.T) {
 	for text, want := range map[string]string{
-		"{vips: [], services: [{fwmark: 1, clients: {deny: [10.0.0.1]}, real_servers: []}]}":                     "requires a service with an address",
-		"{vips: [{address: 192.0.2.10, other_ports: closed}], services: [{fwmark: 1, real_servers: []}]}":        "cannot be combined with other_ports",
+		"{vips: [], services: [{fwmark: 1, clients: {deny: [10.0.0.1]}, real_servers: []}]}":                     "with an address",
+		"{vips: [{address: 192.0.2.10, other_ports: closed}], services: [{fwmark: 1, real_servers: []}]}":        "with other_ports",
 		"{vips: [], services: [{address: 192.0.2.1, port: 1, clients: {deny: [10.0.0.1/8]}, real_servers: []}]}": "write 10.0.0.0/8",
 		"{vips: [], services: [{address: 192.0.2.1, port: 1, clients: {allow: [a, null]}, real_servers: []}]}":   "is not an address",
 		"{vips: [], services: [], never_ban: [office]}":                                                          "is not an address",

@@ -211,5 +211,6 @@ type File struct {
 
 // HasVIPsOn reports whether packets for VIPs arrive on an interface, which may have no address while this director is a standby.
 func (f *File) HasVIPsOn(name string) bool {
-	return name != Loopback && (name == f.Director.Interface || slices.ContainsFunc(f.Spec.VIPs, func(v VIP) bool { return v.Interface == name }))
+	isThere := func(v VIP) bool { return v.Interface == name }
+	return name != Loopback && (name == f.Director.Interface || slices.ContainsFunc(f.Spec.VIPs, isThere))
 }

@@ -23,8 +23,8 @@ func banCommand() *cli.Command {
 	return &cli.Command{
 		Name: "ban", Usage: "drop the packets of clients on all directors",
 		UsageText: "drover ban [options] PREFIX...\ndrover ban [options] -f FILE --list NAME",
-		Description: prefixArg + " A ban also stops open connections. It is no part of the specification, and never shortens an earlier ban.\n\n" +
-			"FILE is a block list with one entry on each line. It replaces the list NAME in one step, without its private ranges.",
+		Description: prefixArg + " A ban also stops open connections. It is no part of the specification, and never shortens an earlier " +
+			"ban.\n\nFILE is a block list with one entry on each line. It replaces the list NAME in one step, without its private ranges.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "service", Usage: "only at the service `NAME`, instead of at every VIP"},
 			&cli.DurationFlag{Name: "for", DefaultText: "until drover unban", Usage: "end the ban after `TIME`, such as 1h"},

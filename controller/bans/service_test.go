@@ -163,7 +163,8 @@ func TestListsAreReplacedWithoutPrivateRanges(t *testing.T) {
 	inSite(t, func(s *site) {
 		d := s.start("d1")
 		s.ban(d, root, api.BanRequest{List: "drop"}, "192.0.2.0/25")
-		out := s.ban(d, root, api.BanRequest{List: "drop"}, "0.0.0.0/8", "10.0.0.0/8", "172.0.0.0/11", "224.0.0.0/3", "fc00::/7", "198.51.100.0/24")
+		out := s.ban(d, root, api.BanRequest{List: "drop"}, "0.0.0.0/8", "10.0.0.0/8", "172.0.0.0/11", "224.0.0.0/3", "fc00::/7",
+			"198.51.100.0/24")
 		s.expect("after the replacement", "[172.0.0.0/12 198.51.100.0/24]", d)
 		if notes := fmt.Sprint(out.Notes); !strings.Contains(notes, "skipped 5 private") || !strings.Contains(notes, "never_ban") {
 			t.Errorf("got the notes %s", notes)
