@@ -52,7 +52,7 @@ func (w *writer) checks(s *Service) {
 		if d.Port != s.Port {
 			d.Name = d.DestKey.String()
 		}
-		add("sorry_server: %s", appendServer(nil, &d, s.Port, s.defaultForward(), s.defaultTunnel(), DrainPolicy{}))
+		add("sorry_server: %s", appendServer(nil, &d, s.Port, w.defaultForward(s), s.defaultTunnel(), DrainPolicy{}))
 	}
 	if h.Panic != DefaultPanic || h.PanicWritten || h.Sorry.Addr.IsValid() {
 		add("panic_threshold: %d", h.Panic)

@@ -57,3 +57,14 @@ func TestCompareIsComplete(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatKeepsChecksOfServersThatEachSetMasquerade(t *testing.T) {
+	f, err := ParseSpec("", []byte(`{vips: [192.0.2.10], services: [{address: 192.0.2.10, port: 80, checks: http,
+  health: {sorry_server: {address: 10.0.1.9, forwarding: masquerade}}, real_servers: [{address: 10.0.1.1, forwarding: masquerade}]}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := ParseSpec("", f.Spec.Format()); err != nil || !again.Spec.Equal(&f.Spec) {
+		t.Errorf("%v\n%s", err, f.Spec.Format())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -208,7 +209,7 @@ func (w *writer) service(s *Service) {
 		}
 		field("persistence: {%s}", p)
 	}
-	forward := s.defaultForward()
+	forward := w.defaultForward(s)
 	if forward != ipvs.DirectRoute {
 		field("forwarding: %s", forwardName(forward))
 	}
@@ -269,14 +270,20 @@ func (s *Service) writeKey(field func(format string, args ...any)) {
 }
 
 // defaultForward returns the forwarding method that is written once, for the service: the method of its pool, or the most common one.
-func (s *Service) defaultForward() ipvs.Forward {
+func (w *writer) defaultForward(s *Service) ipvs.Forward {
 	switch {
 	case s.Tunnel.On:
 		return ipvs.Tunnel
 	case s.Pool != "":
 		return ipvs.DirectRoute
 	}
-	return commonForward(s.RealServers)
+	forward := commonForward(s.RealServers)
+	checksVIP := slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Path == PathVIP })
+	// Remnant of 0.10: its hash has masquerade for the service even if that makes its checks invalid.
+	if forward == ipvs.Masq && checksVIP && w.digest == nil {
+		return ipvs.DirectRoute
+	}
+	return forward
 }
 
 // defaultTunnel returns the encapsulation that is written for the service.
