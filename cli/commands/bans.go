@@ -23,7 +23,7 @@ func banCommand() *cli.Command {
 	return &cli.Command{
 		Name: "ban", Usage: "drop the packets of clients on all directors",
 		UsageText: "drover ban [options] PREFIX...\ndrover ban [options] -f FILE --list NAME",
-		Description: prefixArg + " A ban also stops open connections. It is no part of the specification, and never shortens an earlier " +
+		Description: prefixArg + " A ban also stops open connections. It is not in the specification, and never shortens an earlier " +
 			"ban.\n\nFILE is a block list with one entry on each line. It replaces the list NAME in one step, without its private ranges.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "service", Usage: "only at the service `NAME`, instead of at every VIP"},
@@ -99,7 +99,7 @@ func countPrefixes(n int) string {
 	return fmt.Sprintf("%d prefixes", n)
 }
 
-// bansReport has no version, because bans are no part of the specification.
+// bansReport has no version, because bans are not in the specification.
 type bansReport struct {
 	changeReport
 	Prefixes  int       `json:"prefixes"`

@@ -60,7 +60,7 @@ type banner interface {
 func (p *changer) ban(ctx context.Context, who string, w *changeRequest) (*routes.PageResult, error) {
 	if w.DryRun {
 		return &routes.PageResult{Title: "Ban " + w.Prefix, Button: "Ban for an hour", Effects: []string{
-			"All directors drop its packets to every VIP for an hour, also those of open connections.",
+			"All directors drop its packets to every VIP for an hour, also on open connections.",
 			"For another time, or only one service, use drover ban."}}, nil
 	}
 	out, err := p.bans.Ban(ctx, bans.Caller{Text: who}, &api.BanRequest{Prefixes: []string{w.Prefix}, Seconds: int64(banDuration.Seconds())})

@@ -72,7 +72,7 @@ var rows = []row{
 	{"SYN flood", "syns", [2]float64{1.12, 1.1}, ""},
 	{"UDP with one_packet", "one-packet", [2]float64{1.2, 1.17}, ""},
 	{"1,000 connections with a packet in 12 s", "quiet", [2]float64{1.5, 1.55}, ""},
-	{"ACKs beside 100,000 bans; keepalived has none", "acks-allowed", [2]float64{1.31, 0.6}, ""},
+	{"ACKs with 100,000 bans; keepalived has none", "acks-allowed", [2]float64{1.31, 0.6}, ""},
 	{"ACKs that one of them drops; keepalived has an nftables set", dropped, [2]float64{0.5, 0.5}, ""},
 	{"ACKs beside an IPv6 VIP, against those without", "acks-dual-stack", [2]float64{1.07, 1.16}, "acks"},
 }
