@@ -128,7 +128,10 @@ func TestEveryKeyIsDescribed(t *testing.T) {
 // compareKeys checks the keys of a mapping, of which valid is an instance.
 func (t trial) compareKeys(valid map[string]any) {
 	valid[nonsense] = "1"
-	t.reject(t.key.element(valid), true)
+	isName := func(k *key) bool {
+		return k.names != "" && regexp.MustCompile(strings.Fields(k.names)[0]).MatchString(nonsense)
+	}
+	t.reject(t.key.element(valid), !slices.ContainsFunc(t.key.children, isName)) // a schema cannot add up shares
 	_, err := t.try(t.key.element(valid))
 	delete(valid, nonsense)
 	known := offered(err, "expected one of")
@@ -230,6 +233,7 @@ func (t trial) needs(value string) []string {
 
 // stricter lists the limits and words that the parser rejects for a reason that the text of the key gives, or that the tests cannot reach.
 var stricter = []string{
+	"services.pool.POOL 0",             // the shares must add up to 100
 	"load.full 0",                      // must be above 0
 	"listeners.acme false",             // the listener then needs certificates
 	"listeners.acme true",              // the names then come from routes
@@ -340,6 +344,8 @@ func TestForms(t *testing.T) {
 		switch {
 		case k.short != nil:
 			t.checkShortForm()
+		case k.mapping != "" && slices.ContainsFunc(k.forms, func(f form) bool { return f.scalar == "name" }):
+			t.accept(k.element(nonsense))
 		case k.mapping != "":
 			t.reject(k.element(nonsense), true)
 		case !slices.ContainsFunc(k.forms, free):
