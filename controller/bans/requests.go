@@ -118,6 +118,7 @@ func (s *Service) recordOf(by Caller, q *api.BanRequest, now time.Time) (r *reco
 	}
 	if r.List != "" {
 		r.Prefixes, notes = withoutPrivate(r.Prefixes)
+		slices.SortFunc(r.Prefixes, netip.Prefix.Compare)
 	}
 	if len(r.Prefixes) == 0 {
 		return nil, nil, invalid("there is nothing to ban: expected at least one prefix, and for a list a public one")

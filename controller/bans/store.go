@@ -6,10 +6,12 @@
 package bans
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -54,15 +56,41 @@ func (s *Store) Banned() *admission.Bans {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.banned == nil {
-		s.banned = &admission.Bans{Prefixes: make(map[string][]netip.Prefix)}
-		for r := range s.set.inForce() {
-			s.banned.Prefixes[r.Service] = append(s.banned.Prefixes[r.Service], r.Prefixes...)
-			if r.Endpoint != "" {
-				s.banned.Prefixes[r.Endpoint] = append(s.banned.Prefixes[r.Endpoint], r.Prefixes...)
+		s.banned = &admission.Bans{Prefixes: s.set.prefixes()}
+	}
+	return s.banned
+}
+
+// prefixes returns [admission.Bans].Prefixes. They are sorted, because the filter would otherwise sort all lists for each further ban.
+func (s *set) prefixes() map[string][]netip.Prefix {
+	out, singles := make(map[string][]netip.Prefix), make(map[string][]netip.Prefix)
+	for r := range s.inForce() {
+		for _, key := range slices.Compact([]string{r.Service, cmp.Or(r.Endpoint, r.Service)}) {
+			if r.List == "" {
+				singles[key] = append(singles[key], r.Prefixes...)
+			} else {
+				out[key] = mergeSorted(out[key], r.Prefixes)
 			}
 		}
 	}
-	return s.banned
+	for key, list := range singles {
+		slices.SortFunc(list, netip.Prefix.Compare)
+		out[key] = mergeSorted(out[key], list)
+	}
+	return out
+}
+
+// mergeSorted returns the prefixes of two lists, which is sorted if they are.
+func mergeSorted(a, b []netip.Prefix) []netip.Prefix {
+	out := make([]netip.Prefix, 0, len(a)+len(b))
+	for _, p := range b {
+		n := 0
+		for n < len(a) && a[n].Addr().Less(p.Addr()) {
+			n++
+		}
+		out, a = append(append(out, a[:n]...), p), a[n:]
+	}
+	return append(out, a...)
 }
 
 // read calls f with the set, which it must not modify.

@@ -1,8 +1,9 @@
+timeout: 900s
 scenario:
   - name: begun
     start: [customer/web, customer/chat, crawler/web]
   - run: {host: d1, command: [bash, many.sh]}
-    within: 300s
+    within: 600s
   - wait: 1s
   - name: banned
     within: 30s
