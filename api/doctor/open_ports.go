@@ -39,6 +39,7 @@ func readSockets(f *Facts) func(context.Context) (func(*Facts), error) {
 				}
 			}
 		}
+		//lint:ignore SA1019 the replacement needs the module tcp_diag, and a director has few sockets
 		for _, read := range []func() (procfs.NetTCP, error){proc.NetTCP, proc.NetTCP6} {
 			table, _ := read()
 			add(ipvs.TCP, listening, procfs.NetIPSocket(table))

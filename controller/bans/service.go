@@ -20,9 +20,10 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
+const digestRecord gossip.Record[string] = "bans"
+
 const (
-	digestRecord gossip.Record[string] = "bans"
-	topic                              = "bans"
+	topic = "bans"
 
 	offerCall = gossip.Call[numbers, *offer](gossip.KindBans)
 	// fetchCall has the receiver fetch from the sender. It succeeds once the receiver has stored the result.

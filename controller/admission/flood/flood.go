@@ -24,9 +24,10 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
+const capacityRecord gossip.Record[Capacity] = "capacity"
+
 const (
-	capacityRecord gossip.Record[Capacity] = "capacity"
-	topic                                  = "flood"
+	topic = "flood"
 
 	// refreshInterval is how often the served clients in the filter, and the numbers in the problem, are replaced.
 	refreshInterval = 3 * time.Second
