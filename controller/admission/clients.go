@@ -42,7 +42,10 @@ func newClientRules(s *site, bans *Bans) *clientRules {
 		}
 		return iprange.Set(all, s.neverBan)
 	}
-	r := &clientRules{scoped: newTables(1), everywhere: tablesOf(banned(""))}
+	r := &clientRules{scoped: newTables(1), everywhere: newTables(0)}
+	if !bans.empty() {
+		r.everywhere = tablesOfList(bans.Prefixes[""], iprange.Set(s.neverBan, nil))
+	}
 	d, scope, guarded := make(destinations), uint32(firstScope), make(map[netip.Addr]bool)
 	for _, vip := range s.vips {
 		d.addRest(vip, commonScope)

@@ -5,7 +5,31 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+
+	"github.com/drover-lb/drover/internal/conf/iprange"
 )
+
+func TestTablesOfAListEqualTheTablesOfItsSet(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	random := func(most int) (list []netip.Prefix) {
+		for range rnd.IntN(most) {
+			b := byte(255 * rnd.IntN(2)) // both ends of the address space
+			a := netip.AddrFrom16([16]byte(append(slices.Repeat([]byte{b}, 15), byte(rnd.Uint32()))))
+			if rnd.IntN(2) == 0 {
+				a = netip.AddrFrom4([4]byte{b, b, b, byte(rnd.Uint32())})
+			}
+			list = append(list, netip.PrefixFrom(a, a.BitLen()-rnd.IntN(7)).Masked())
+		}
+		return list
+	}
+	for range 2000 {
+		list, excluded := random(40), random(5)
+		got, want := tablesOfList(list, iprange.Set(excluded, nil)), tablesOf(iprange.Set(list, excluded))
+		if !slices.Equal(got[ipv4].words, want[ipv4].words) || !slices.Equal(got[ipv6].words, want[ipv6].words) {
+			t.Fatalf("%v without %v: got %v, want %v", list, excluded, got, want)
+		}
+	}
+}
 
 // Each change of the bans builds the tables again.
 func BenchmarkRulesFor100000Bans(b *testing.B) {

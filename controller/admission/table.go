@@ -91,6 +91,40 @@ func (t *tables) setRange(prefix []uint32, r netipx.IPRange, value uint32) {
 	}
 }
 
+// tablesOfList is like tablesOf for the addresses of list that are not in excluded. For a long, sorted list, it allocates far less than a
+// set does.
+func tablesOfList(list []netip.Prefix, excluded *netipx.IPSet) tables {
+	byAddress := func(a, b netip.Prefix) int { return a.Masked().Addr().Compare(b.Masked().Addr()) }
+	if !slices.IsSortedFunc(list, byAddress) {
+		list = slices.SortedFunc(slices.Values(list), byAddress)
+	}
+	t := newTables(0)
+	t[ipv4].words = slices.Grow(t[ipv4].words, 2*t[ipv4].rowWords()*len(list))
+	for len(list) > 0 {
+		r := netipx.RangeOfPrefix(list[0])
+		for list = list[1:]; len(list) > 0 && touches(r, list[0].Masked().Addr()); list = list[1:] {
+			if last := netipx.PrefixLastIP(list[0]); r.To().Less(last) {
+				r = netipx.IPRangeFrom(r.From(), last)
+			}
+		}
+		if !excluded.OverlapsRange(r) {
+			t.setRange(nil, r, 1)
+			continue
+		}
+		var b netipx.IPSetBuilder
+		b.AddRange(r)
+		b.RemoveSet(excluded)
+		rest, _ := b.IPSet() // it only fails for invalid ranges
+		for _, part := range rest.Ranges() {
+			t.setRange(nil, part, 1)
+		}
+	}
+	return t
+}
+
+// touches reports whether an address is in a range, or follows it directly.
+func touches(r netipx.IPRange, a netip.Addr) bool { return r.Contains(a) || r.To().Next() == a }
+
 // tablesOf returns tables with the value 1 for the addresses in a set.
 func tablesOf(set *netipx.IPSet) tables {
 	t := newTables(0)
