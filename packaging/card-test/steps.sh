@@ -49,12 +49,13 @@ with_shortcut() {
 
 # Merged packets pass the filters of lists, bans and closed ports, and a ban ends a connection that takes the shortcut.
 clients() {
-  trap 'on d1 "drover unban 0.0.0.0/0 ::/0; drover apply -f /tmp/open.yaml"' EXIT
+  trap 'on d1 "drover unban 0.0.0.0/0 ::/0; cp /run/open.yaml d1-director.yaml"; signal d1 director HUP' EXIT
   set_shortcut true
-  on d1 "drover save >/tmp/open.yaml"
-  on d1 "sed -e 's,^    port: 80\$,&\n    clients: {deny: [198.51.100.0/24\, \"2001:db8:dead::/48\"]},' \\
-    -e 's,^  - $WEB4\$,  - {address: $WEB4\, other_ports: closed},' /tmp/open.yaml | drover apply -f -"
-  shows d1 'drover save | grep -cE "clients:|other_ports:"' '^4$'
+  on d1 "cp d1-director.yaml /run/open.yaml
+    sed -i -e 's|name: web[46],|& clients: {deny: [198.51.100.0/24, 2001:db8:dead::/48]},|' \
+      -e 's|^vips: .$WEB4|vips: [{address: $WEB4, other_ports: closed}|' d1-director.yaml"
+  signal d1 director HUP
+  await 60 shows d1 'drover save | grep -cE "clients:|other_ports:"' '^3$'
   on d1 'drover ban 203.0.113.0/24 2001:db8:beef::/48'
   each_path $WEB4 $WEB6 upload
   each_path $WEB4 $WEB6 through shortcut download
