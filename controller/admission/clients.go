@@ -2,6 +2,7 @@ package admission
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/cilium/ebpf/asm"
 	"go4.org/netipx"
@@ -32,28 +33,23 @@ type clientRules struct {
 
 // newClientRules returns the rules for the lists of a site and some bans, which may be nil.
 func newClientRules(s *site, bans *Bans) *clientRules {
-	banned := func(keys ...string) *netipx.IPSet {
-		if bans.empty() {
-			return new(netipx.IPSet)
-		}
-		var all []netip.Prefix
-		for _, key := range keys {
-			all = append(all, bans.Prefixes[key]...)
-		}
-		return iprange.Set(all, s.neverBan)
+	var banned map[string][]netip.Prefix
+	if bans != nil {
+		banned = bans.Prefixes
 	}
-	r := &clientRules{scoped: newTables(1), everywhere: newTables(0)}
-	if !bans.empty() {
-		r.everywhere = tablesOfList(bans.Prefixes[""], iprange.Set(s.neverBan, nil))
-	}
+	r := &clientRules{scoped: newTables(1), everywhere: tablesOf(banned[""], s.neverBan)}
 	d, scope, guarded := make(destinations), uint32(firstScope), make(map[netip.Addr]bool)
 	for _, vip := range s.vips {
 		d.addRest(vip, commonScope)
 	}
 	for i := range s.services {
 		svc := &s.services[i]
-		own := banned(svc.name, svc.endpoint)
-		if !svc.clients.Restricts() && len(own.Ranges()) == 0 {
+		prefixes := banned[svc.name]
+		if byEndpoint := banned[svc.endpoint]; !slices.Equal(prefixes, byEndpoint) {
+			prefixes = slices.Concat(prefixes, byEndpoint)
+		}
+		own := slices.Collect(without(rangesOf(prefixes), rangesOf(s.neverBan)))
+		if !svc.clients.Restricts() && len(own) == 0 {
 			d.addService(svc, commonScope)
 			continue
 		}
@@ -69,7 +65,7 @@ func newClientRules(s *site, bans *Bans) *clientRules {
 }
 
 // addScope adds the clients that a service refuses.
-func (r *clientRules) addScope(scope uint32, svc *service, banned *netipx.IPSet) {
+func (r *clientRules) addScope(scope uint32, svc *service, banned []netipx.IPRange) {
 	var b netipx.IPSetBuilder
 	if svc.clients.Limited {
 		b.AddSet(iprange.Set(svc.clients.Allow, nil))
@@ -77,14 +73,11 @@ func (r *clientRules) addScope(scope uint32, svc *service, banned *netipx.IPSet)
 	}
 	b.AddSet(iprange.Set(svc.clients.Deny, nil))
 	unlisted, _ := b.IPSet() // it only fails for invalid prefixes
-	b = netipx.IPSetBuilder{}
-	b.AddSet(banned)
-	b.RemoveSet(unlisted)
-	banned, _ = b.IPSet()
+	byList := unlisted.Ranges()
+	byBan := slices.Collect(without(slices.Values(banned), slices.Values(byList)))
 
 	f, prefix := familyOf(svc.vip), []uint32{scope}
 	r.scoped[f].setFrom(append([]uint32{scope}, make([]uint32, addressWords[f])...), 0)
-	byList, byBan := unlisted.Ranges(), banned.Ranges()
 	for len(byList)+len(byBan) > 0 {
 		next, why := &byList, listed
 		if len(byList) == 0 || (len(byBan) > 0 && byBan[0].From().Less(byList[0].From())) {

@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/internal/conf/iprange"
 )
 
-func TestTablesOfAListEqualTheTablesOfItsSet(t *testing.T) {
+func TestRangesOfAListEqualThoseOfItsSet(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	random := func(most int) (list []netip.Prefix) {
 		for range rnd.IntN(most) {
@@ -23,9 +23,9 @@ func TestTablesOfAListEqualTheTablesOfItsSet(t *testing.T) {
 		return list
 	}
 	for range 2000 {
-		list, excluded := random(40), random(5)
-		got, want := tablesOfList(list, iprange.Set(excluded, nil)), tablesOf(iprange.Set(list, excluded))
-		if !slices.Equal(got[ipv4].words, want[ipv4].words) || !slices.Equal(got[ipv6].words, want[ipv6].words) {
+		list, excluded := random(40), random(20)
+		got, want := slices.Collect(without(rangesOf(list), rangesOf(excluded))), iprange.Set(list, excluded).Ranges()
+		if !slices.Equal(got, want) {
 			t.Fatalf("%v without %v: got %v, want %v", list, excluded, got, want)
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/drover-lb/drover/api/spec"
-	"github.com/drover-lb/drover/internal/conf/iprange"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
@@ -350,7 +349,7 @@ func (e *Enforcer) newProgram(r rules, now inputs) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newProgram(r, new(tablesOf(iprange.Set(*now.directors, nil))), counters)
+	return newProgram(r, new(tablesOf(*now.directors, nil)), counters)
 }
 
 // repair attaches the program of a filter where it is missing.

@@ -38,7 +38,7 @@ func load(t *testing.T, r rules, ethernet bool) *loaded {
 		t.Fatal(err)
 	}
 	directors := []netip.Prefix{netip.PrefixFrom(director4, 32), netip.PrefixFrom(director6, 128)}
-	p, err := newProgram(r, new(tablesOf(iprange.Set(directors, nil))), m)
+	p, err := newProgram(r, new(tablesOf(directors, nil)), m)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/cilium/ebpf/asm"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/conf/iprange"
 	"github.com/drover-lb/drover/internal/host/boottime"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
@@ -75,7 +74,7 @@ func newFlowRules(s *site, served *Served, deadlines *ebpf.Map) *flowRules {
 		}
 		d.addService(&s.services[i], value)
 	}
-	return &flowRules{d.tables(), tablesOf(iprange.Set(served.Prefixes, nil)), deadlines, s.refusalMark, s.hashes}
+	return &flowRules{d.tables(), tablesOf(served.Prefixes, nil), deadlines, s.refusalMark, s.hashes}
 }
 
 func (r *flowRules) tables() []*tables { return []*tables{&r.services, &r.served} }

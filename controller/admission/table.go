@@ -2,6 +2,7 @@ package admission
 
 import (
 	"encoding/binary"
+	"iter"
 	"net/netip"
 	"slices"
 	"sort"
@@ -91,44 +92,60 @@ func (t *tables) setRange(prefix []uint32, r netipx.IPRange, value uint32) {
 	}
 }
 
-// tablesOfList is like tablesOf for the addresses of list that are not in excluded. For a long, sorted list, it allocates far less than a
-// set does.
-func tablesOfList(list []netip.Prefix, excluded *netipx.IPSet) tables {
+// rangesOf returns the addresses of list in ascending order. For a long, sorted list, it allocates far less than a set does.
+func rangesOf(list []netip.Prefix) iter.Seq[netipx.IPRange] {
 	byAddress := func(a, b netip.Prefix) int { return a.Masked().Addr().Compare(b.Masked().Addr()) }
 	if !slices.IsSortedFunc(list, byAddress) {
 		list = slices.SortedFunc(slices.Values(list), byAddress)
 	}
-	t := newTables(0)
-	t[ipv4].words = slices.Grow(t[ipv4].words, 2*t[ipv4].rowWords()*len(list))
-	for len(list) > 0 {
-		r := netipx.RangeOfPrefix(list[0])
-		for list = list[1:]; len(list) > 0 && touches(r, list[0].Masked().Addr()); list = list[1:] {
-			if last := netipx.PrefixLastIP(list[0]); r.To().Less(last) {
-				r = netipx.IPRangeFrom(r.From(), last)
+	return func(yield func(netipx.IPRange) bool) {
+		for rest := list; len(rest) > 0; {
+			r := netipx.RangeOfPrefix(rest[0])
+			for rest = rest[1:]; len(rest) > 0 && touches(r, rest[0].Masked().Addr()); rest = rest[1:] {
+				if last := netipx.PrefixLastIP(rest[0]); r.To().Less(last) {
+					r = netipx.IPRangeFrom(r.From(), last)
+				}
+			}
+			if !yield(r) {
+				return
 			}
 		}
-		if !excluded.OverlapsRange(r) {
-			t.setRange(nil, r, 1)
-			continue
-		}
-		var b netipx.IPSetBuilder
-		b.AddRange(r)
-		b.RemoveSet(excluded)
-		rest, _ := b.IPSet() // it only fails for invalid ranges
-		for _, part := range rest.Ranges() {
-			t.setRange(nil, part, 1)
+	}
+}
+
+// without returns the parts of ranges that are not in excluded. Both are in ascending order, so it reads each only once.
+func without(ranges, excluded iter.Seq[netipx.IPRange]) iter.Seq[netipx.IPRange] {
+	return func(yield func(netipx.IPRange) bool) {
+		holes := slices.Collect(excluded)
+	next:
+		for r := range ranges {
+			for ; len(holes) > 0 && !r.To().Less(holes[0].From()); holes = holes[1:] {
+				hole := holes[0]
+				if r.From().Less(hole.From()) && !yield(netipx.IPRangeFrom(r.From(), hole.From().Prev())) {
+					return
+				}
+				if !hole.To().Less(r.To()) {
+					continue next
+				}
+				if !hole.To().Less(r.From()) {
+					r = netipx.IPRangeFrom(hole.To().Next(), r.To())
+				}
+			}
+			if !yield(r) {
+				return
+			}
 		}
 	}
-	return t
 }
 
 // touches reports whether an address is in a range, or follows it directly.
 func touches(r netipx.IPRange, a netip.Addr) bool { return r.Contains(a) || r.To().Next() == a }
 
-// tablesOf returns tables with the value 1 for the addresses in a set.
-func tablesOf(set *netipx.IPSet) tables {
+// tablesOf returns tables with the value 1 for the addresses of list that are not in excluded.
+func tablesOf(list, excluded []netip.Prefix) tables {
 	t := newTables(0)
-	for _, r := range set.Ranges() {
+	t[ipv4].words = slices.Grow(t[ipv4].words, 2*t[ipv4].rowWords()*len(list))
+	for r := range without(rangesOf(list), rangesOf(excluded)) {
 		t.setRange(nil, r, 1)
 	}
 	return t

@@ -213,7 +213,7 @@ func (s *Service) report() {
 		problems = append(problems, problem.Storage.New(problem.Details{Subject: topic, Text: s.o.Node.Name() + " cannot store the bans",
 			Cause: err.Error()}))
 	}
-	if len(s.o.Store.Banned().Prefixes) > 0 {
+	if s.o.Store.hasBans() {
 		if err := s.o.Supported(true); err != nil {
 			problems = append(problems, problem.ClientFilter.New(problem.Details{Subject: "release", Text: "not all directors enforce the bans",
 				Cause: err.Error(), Fix: "upgrade them, or lift the bans"}))

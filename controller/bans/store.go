@@ -80,8 +80,11 @@ func (s *set) prefixes() map[string][]netip.Prefix {
 	return out
 }
 
-// mergeSorted returns the prefixes of two lists, which is sorted if they are.
+// mergeSorted returns the prefixes of two lists, which is sorted if they are. It can be one of them.
 func mergeSorted(a, b []netip.Prefix) []netip.Prefix {
+	if len(a) == 0 {
+		return b
+	}
 	out := make([]netip.Prefix, 0, len(a)+len(b))
 	for _, p := range b {
 		n := 0
@@ -91,6 +94,17 @@ func mergeSorted(a, b []netip.Prefix) []netip.Prefix {
 		out, a = append(append(out, a[:n]...), p), a[n:]
 	}
 	return append(out, a...)
+}
+
+// hasBans reports whether any ban is in force.
+func (s *Store) hasBans() (found bool) {
+	s.read(func(x *set) {
+		for range x.inForce() {
+			found = true
+			break
+		}
+	})
+	return found
 }
 
 // read calls f with the set, which it must not modify.
