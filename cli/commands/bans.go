@@ -27,7 +27,7 @@ func banCommand() *cli.Command {
 			"ban.\n\nFILE is a block list with one entry on each line. It replaces the list NAME in one step, without its private ranges.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "service", Usage: "only at the service `NAME`, instead of at every VIP"},
-			&cli.DurationFlag{Name: "for", DefaultText: "until drover unban", Usage: "end the ban after `TIME`, such as 1h"},
+			&cli.StringFlag{Name: "for", DefaultText: "until drover unban", Usage: "end the ban after `TIME`, such as 1h or 7d"},
 			&cli.StringFlag{Name: "reason", Usage: "record `TEXT` with the ban"},
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, TakesFile: true, Usage: "read a block list from `FILE`; - is the standard input"},
 			&cli.StringFlag{Name: "list", Usage: "the `NAME` of that block list"},
@@ -58,14 +58,14 @@ func banAction(c *cli.Context) error {
 	if err := checkNamed(c, "service", "list", "file"); err != nil {
 		return err
 	}
-	duration := c.Duration("for")
+	duration := longDuration(c.String("for"))
 	switch {
 	case c.IsSet("file") != c.IsSet("list"):
 		return cmdline.UsageErrorf(c, "a block list needs both -f FILE and --list NAME")
 	case c.IsSet("file") == c.Args().Present():
 		return cmdline.UsageErrorf(c, "expected either prefixes, or -f FILE --list NAME")
 	case c.IsSet("for") && (duration < time.Second || duration > api.MaxBanDuration):
-		return cmdline.UsageErrorf(c, "--for (%s) must be between 1s and 10 years; omit it for a ban without an end", duration)
+		return cmdline.UsageErrorf(c, "--for %q must be between 1s and 3650d, such as 1h; omit it for a ban without an end", c.String("for"))
 	}
 	q := api.BanRequest{Prefixes: c.Args().Slice(), List: c.String("list"), Service: c.String("service"), Reason: c.String("reason"),
 		Seconds: int64(math.Ceil(duration.Seconds())), Force: c.Bool("force"), Who: connect.User()}

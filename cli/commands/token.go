@@ -96,16 +96,22 @@ func printUser(c *cli.Context, path, line string) error {
 
 // expiryOf returns the time for a value of --expires; zero if it is invalid.
 func expiryOf(text string, now time.Time) time.Time {
-	if number, ok := strings.CutSuffix(text, "d"); ok {
-		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
-			return now.AddDate(0, 0, int(days))
-		}
-	}
-	if d, err := time.ParseDuration(text); err == nil {
+	if d := longDuration(text); d != 0 {
 		return now.Add(d)
 	}
 	t, _ := access.ParseExpiry(text)
 	return t
+}
+
+// longDuration returns a duration such as 12h or 90d; 0 if the text is invalid.
+func longDuration(text string) time.Duration {
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
+			return time.Duration(days) * 24 * time.Hour
+		}
+	}
+	d, _ := time.ParseDuration(text)
+	return d
 }
 
 // endsWithinLine reports whether w is a file whose last line has no line end. Appending to that line would invalidate it.
