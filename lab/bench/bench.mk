@@ -18,6 +18,7 @@ bench: kernel bench-distributor bench-files
 	$(MAKE) bench-watching
 	$(MAKE) bench-buckets
 	$(MAKE) bench-connections
+	$(MAKE) bench-connections SYSTEMS=no-agents SIZES=1000000 EVENTS=ban,lookup
 	$(MAKE) bench-kubernetes
 
 bench-kubernetes: kubernetes-tools
@@ -46,13 +47,14 @@ bench-watching: newest
 # Settings of `make bench-connections`; lab/faulttest/bench.sh explains its table. FAST=DIR selects another kernel, such as build/uml.
 SYSTEMS ?= agents no-agents keepalived
 SIZES ?= 10000 100000 1000000
+# For Drover, lookup also times `explain --client` and `top --clients` beside ipvsadm, and ban times bans.
 EVENTS ?= drain,power,reboot
 LEASE ?= default
 # Further flags of the test, such as -aftermath 30s.
 ARGS ?=
 
 bench-connections: newest
-	$(call need,keepalived=keepalived)
+	$(call need,keepalived=keepalived ipvsadm=ipvsadm)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
 	  -exec '$(CURDIR)/lab/faulttest/bench.sh $(BUILD) "$(SYSTEMS)" "$(SIZES)"' -events $(EVENTS) -lease $(LEASE) $(ARGS)
 

@@ -32,6 +32,9 @@ for size in $sizes; do
   for system in $systems; do echo "$system $size $*"; done
 done | sed 's/ *$//' | sort -s -k 2,2nr | xargs -L 1 -P "${JOBS:-$(nproc)}" "$0" --one "$build" || status=1
 
+for size in $sizes; do
+  for system in $systems; do grep '^clients: ' "$(log "$system" "$size")" || true; done
+done
 echo '| system | event | entries | broken | entries missing | extra moves | served, s | complete, s | CPU, s | peak MiB |'
 echo '|---|---|---|---|---|---|---|---|---|---|'
 for size in $sizes; do

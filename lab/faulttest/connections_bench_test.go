@@ -55,8 +55,12 @@ func TestLargeTable(t *testing.T) {
 			b.cutPower(standby)
 			time.Sleep(max(syncDelay, time.Until(standby.offSince.Add(b.longestLease)))) // no sync message may still be queued
 			b.measure(name, 1, b.bootAndPromote)
+		case "lookup":
+			b.findClients()
+		case "ban":
+			b.banClients()
 		default:
-			t.Fatalf("unknown event %q; the events are drain, power and reboot, in this order", name)
+			t.Fatalf("unknown event %q; the events are drain, power and reboot, in this order, or lookup and ban", name)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -38,7 +39,8 @@ type filler struct {
 	port   uint16
 	count  int
 	server netip.Addr
-	pool   string // has only that server; "" if the server has no agent
+	pool   string     // has only that server; "" if the server has no agent
+	client netip.Addr // the source of all packets; the zero value for fillerClients
 }
 
 func (f filler) spec() string {
@@ -59,7 +61,7 @@ func fillerClient(i int) netip.AddrPort {
 func (f filler) packet(i int, flags byte) []byte {
 	b, client, be := make([]byte, 40), fillerClient(i), binary.BigEndian
 	b[0], b[3], b[8], b[9], b[32], b[33] = 0x45, 40, 1, unix.IPPROTO_TCP, 5<<4, flags
-	copy(b[12:], client.Addr().AsSlice())
+	copy(b[12:], cmp.Or(f.client, client.Addr()).AsSlice())
 	copy(b[16:], netip.MustParseAddr(vip).AsSlice())
 	be.PutUint16(b[20:], client.Port())
 	be.PutUint16(b[22:], f.port)
