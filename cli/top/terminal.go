@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/quoting"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // look fetches a sample.
@@ -40,29 +41,31 @@ func look(ctx context.Context, d *api.Client) (*sample, error) {
 	return s, err
 }
 
-// sampleEvery takes samples until rates are known, which takes two updates of the kernel's counters.
-func sampleEvery(ctx context.Context, d *api.Client, s *Screen, interval time.Duration) error {
-	for start := time.Now(); ; {
-		x, err := look(ctx, d)
-		if err != nil {
-			return err
-		}
-		s.take(x)
-		left := time.Until(start.Add(2 * counterUpdate))
-		if x.distributor != nil && s.before() != nil || left <= 0 {
-			return nil
-		}
-		select {
-		case <-time.After(min(interval, time.Second, left)):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+// sampleTwice takes the samples for the first rates. For a director, they must be two updates of the kernel's counters apart.
+func sampleTwice(ctx context.Context, d *api.Client, s *Screen, interval time.Duration) error {
+	start := time.Now()
+	x, err := look(ctx, d)
+	if err != nil {
+		return err
 	}
+	s.take(x)
+	pause := 2 * counterUpdate
+	if x.distributor != nil {
+		pause = min(interval, time.Second)
+	}
+	if !wakeup.Sleep(ctx, pause-time.Since(start)) {
+		return ctx.Err()
+	}
+	x, err = look(ctx, d)
+	if err == nil {
+		s.take(x)
+	}
+	return err
 }
 
 // Print prints samples one after the other.
 func Print(c *cli.Context, d *api.Client, s *Screen, interval time.Duration, count int) error {
-	err := sampleEvery(c.Context, d, s, interval)
+	err := sampleTwice(c.Context, d, s, interval)
 	for i := range count {
 		if i > 0 {
 			select {
