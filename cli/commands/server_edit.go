@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -71,7 +72,7 @@ func editServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 // membersOnce returns a function that requests the members that server refers to at its first call.
 func membersOnce(ctx context.Context, d *api.Client, server edit.ServerRef) func() (map[string]spec.RealServer, error) {
 	return sync.OnceValues(func() (map[string]spec.RealServer, error) {
-		served, err := d.QueryServices(ctx, api.ServiceQuery{ActiveOnly: true})
+		served, err := d.QueryServices(ctx, api.ServiceQuery{Name: cmp.Or(server.Name, server.String()), ActiveOnly: true})
 		if err != nil {
 			return nil, err
 		}
