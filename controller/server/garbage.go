@@ -13,6 +13,9 @@ const (
 	// heapPerService is about what a service of a source needs during a write of that source, which parses all of them again, in bytes.
 	heapPerService = 80 << 10
 	maxHeapFloor   = 48 << 20
+	// heapPerServer is about what a real server needs during a change or a listing, in bytes. Above maxServerFloor, memory matters more.
+	heapPerServer  = 18 << 10
+	maxServerFloor = 18 << 20
 )
 
 // collector tunes the garbage collector of the process.
@@ -28,11 +31,11 @@ func newCollector() *collector {
 	return c
 }
 
-// follow raises the floor, so that collections do not delay a write of the sources that are served, until ctx ends.
+// follow raises the floor with the size of the site, so that a change does not cause several collections, until ctx ends.
 func (c *collector) follow(ctx context.Context, feed *specfeed.Feed) {
 	for {
 		v := feed.Load()
-		c.floor.Store(sourceGarbage(v.Spec))
+		c.floor.Store(max(sourceGarbage(v.Spec), serverGarbage(v.Spec)))
 		select {
 		case <-ctx.Done():
 			return
@@ -49,4 +52,12 @@ func sourceGarbage(s *spec.Spec) (bytes uint64) {
 		}
 	}
 	return min(bytes, maxHeapFloor)
+}
+
+// serverGarbage returns how many bytes a change or a listing of the real servers in s may need.
+func serverGarbage(s *spec.Spec) (bytes uint64) {
+	for i := range s.Services {
+		bytes += heapPerServer * uint64(len(s.Services[i].RealServers))
+	}
+	return min(bytes, maxServerFloor)
 }
