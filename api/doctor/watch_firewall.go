@@ -15,7 +15,7 @@ import (
 
 const (
 	// pausePerByte is the minimum time between two listings of the firewall, per byte of the first. Rules that keep changing then cost
-	// 1 to 2 % of a core. It adds up to 10 s with 2,000 rules of nftables, or 10,000 of iptables.
+	// a small, fixed share of a core, whatever their number.
 	pausePerByte = 20 * time.Microsecond
 	// maxPauseWithFindings limits that time while an operator may be waiting for a finding to disappear.
 	maxPauseWithFindings = time.Minute

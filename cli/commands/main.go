@@ -19,7 +19,7 @@ import (
 
 // Main runs drover with the arguments of this process, and exits.
 func Main() {
-	if os.Getenv("GOGC") == "" { // most commands end before a collection pays off: without one, reading a large specification is 25% faster
+	if os.Getenv("GOGC") == "" { // most commands end before a collection pays off, even with a large specification
 		debug.SetGCPercent(400)
 	}
 	if name, args, ok := ipvsadmArgs(os.Args); ok {

@@ -262,7 +262,7 @@ func (c *Cluster) usesShortcut() bool {
 func (c *Cluster) directorText(i int) string {
 	director, election := fmt.Sprintf("director: {interface: %s}\n", quoting.YAML(c.Interface)), c.trackers()
 	if c.usesShortcut() {
-		director = "# The shortcut forwards busy connections with 18 to 58 % fewer instructions than keepalived. The kernel's IPVS counters,\n" +
+		director = "# The shortcut is a BPF fast path that saves CPU time for busy connections. The kernel's IPVS counters,\n" +
 			"# which ipvsadm and node_exporter read, then miss most packets. It steps aside for a firewall's limits and quotas.\n" +
 			fmt.Sprintf("director: {interface: %s, shortcut: true}\n", quoting.YAML(c.Interface))
 	}

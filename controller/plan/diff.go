@@ -11,7 +11,7 @@ import (
 // idle is the kernel's name for "no scheduler" (ip_vs_add_service in net/netfilter/ipvs/ip_vs_ctl.c, since Linux 4.2).
 const idle = "none"
 
-// cost ranks schedulers by their work whenever a server is added, changed or deleted: mh refills its whole table (4,093 slots by default; about 0.1 ms);
+// cost ranks schedulers by their work whenever a server is added, changed or deleted: mh refills its whole table (4,093 slots by default);
 // sh and dh fill 256 slots, and wrr walks all servers to compute the greatest common divisor of the weights. The others do little or nothing.
 func cost(scheduler string) int {
 	switch scheduler {
@@ -23,9 +23,9 @@ func cost(scheduler string) int {
 	return 0
 }
 
-// later reports whether a new service with n servers should get its scheduler after them. That costs one more command. Measured on a real kernel, it
-// pays off with mh from 2 servers (1.6 times as fast; 23 times with 1,000), and with sh, dh and wrr from about 16, 16 and 100 (with 1,000 about 1.7
-// times).
+// later reports whether a new service with n servers should get its scheduler after them. That costs one more command, but the
+// scheduler then builds its state once, instead of after each server. The more expensive that state is, the fewer servers it takes to
+// pay off.
 func later(scheduler string, n int) bool {
 	switch cost(scheduler) {
 	case 2:

@@ -34,7 +34,7 @@ func (r *recordCursor) advance(b []byte) (n int, complete bool) {
 	return n + taken, r.left == 0
 }
 
-// maxIdleRecords is how many records without data, such as key updates, a client may send per second. Each takes about 10 µs.
+// maxIdleRecords is how many records without data, such as key updates, a client may send per second. Each costs CPU time.
 const maxIdleRecords = 32
 
 var errIdleRecords = errors.New("too many TLS records without data")

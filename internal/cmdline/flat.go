@@ -12,7 +12,7 @@ import (
 // RunFlat runs an application that has no commands. A malformed command line is a [cli.ExitCoder] with the status 2.
 //
 // Daemons use it instead of [cli.App.Run], which links text/template. The linker then keeps every exported method of the program, which
-// costs 4 MB of locked memory.
+// costs locked memory.
 func RunFlat(a *cli.App, args []string) error {
 	a.Flags = slices.Concat(a.Flags, []cli.Flag{cli.HelpFlag, cli.VersionFlag})
 	set := flag.NewFlagSet(a.Name, flag.ContinueOnError)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// minFlowSize is the size from which on [Parse] tries flowTree. The library needs 5 ms for a document of that size.
+	// minFlowSize is the size from which on [Parse] tries flowTree. The library is fast enough for smaller documents.
 	minFlowSize = 16 << 10
 	maxFlowKeys = 32 // of a mapping; they are compared with each other
 	maxDigits   = 18

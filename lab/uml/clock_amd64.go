@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// In user-mode Linux, reading the clock requires a system call, which takes 15 µs instead of 20 ns, and a Go program that wakes up reads it
+// In user-mode Linux, reading the clock requires a system call, which is slow there, and a Go program that wakes up reads it
 // five to ten times. On other machines, the vDSO, which is kernel code in each process, reads the CPU's counter instead. This file provides
 // such a vDSO for the guest: PID 1 writes the code to the page that all processes share, and keeps the conversion from ticks to nanoseconds
 // in sync with the kernel's clock.

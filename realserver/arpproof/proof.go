@@ -115,8 +115,8 @@ func (p *Prover) Close() {
 	}
 }
 
-// Prove returns a verdict for each address, in the order of addrs. It takes about 20 ms per address family and less than a millisecond per
-// address, and up to a second if the control request is not answered.
+// Prove returns a verdict for each address, in the order of addrs. Its time depends on the address families more than on the number of
+// addresses. It takes up to a second if the control request is not answered.
 func (p *Prover) Prove(ctx context.Context, ifi Interface, addrs []netip.Addr) []Verdict {
 	verdicts := make([]Verdict, len(addrs))
 	var families [2]map[netip.Addr]*Verdict
