@@ -43,10 +43,10 @@ func initCommand() *cli.Command {
 			&cli.StringFlag{Name: "from", TakesFile: true, Usage: "use the output of drover import in `FILE`; - is standard input"},
 			&cli.BoolFlag{Name: "floating", Usage: "only keep the virtual IPs on one of the directors, without real servers and IPVS"},
 			&cli.StringFlag{Name: "mode", Value: "lease",
-				Usage: "`MODE` of the election: lease, or priority for two hosts without a witness, where a partition gives two owners"},
+				Usage: "`MODE` of the election: lease, or priority for two hosts without a witness, where a partition gives two holders"},
 			&cli.StringFlag{Name: "witness", Usage: "`ADDRESS` of a host that only votes, if two directors have no real server on a third host"},
 			&cli.StringFlag{Name: "without-majority", Value: "release",
-				Usage: "`ACTION` of an active director without a majority: release the virtual IPs, or keep them and risk two owners"},
+				Usage: "`ACTION` of an active director without a majority: release the virtual IPs, or keep them and risk two holders"},
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
 			&cli.StringFlag{Name: "protocol", Usage: "`PROTOCOL` of the service: tcp or udp (default: the usual ones of the port, otherwise tcp)"},
@@ -99,7 +99,7 @@ func initCommand() *cli.Command {
 				return err
 			}
 			if cluster.Priority {
-				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two owners: if the directors cannot reach each other, "+
+				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two holders: if the directors cannot reach each other, "+
 					"both hold the virtual IPs. A witness on a third host prevents that.")
 			}
 			if warning != "" {

@@ -26,7 +26,7 @@ func TestInitFloatingAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			status, out, errs := drover(t.Context(), tc.answers, strings.Fields("init "+tc.options)...)
-			if status != 0 || strings.Contains(errs, "a partition gives two owners") != (tc.mode == clusterconf.Priority) {
+			if status != 0 || strings.Contains(errs, "a partition gives two holders") != (tc.mode == clusterconf.Priority) {
 				t.Fatalf("%d, %s\n%s", status, out, errs)
 			}
 			f, err := spec.Load("drover-cluster/10.0.0.6/director.yaml")
@@ -68,7 +68,7 @@ func TestInitPriorityModeWithServers(t *testing.T) {
 func TestInitRejectsInvalidFloatingAddress(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for options, want := range map[string]string{
-		"--directors 10.0.0.5,10.0.0.6":                                    "use --mode priority, with which a partition gives two owners",
+		"--directors 10.0.0.5,10.0.0.6":                                    "use --mode priority, with which a partition gives two holders",
 		"--directors 10.0.0.5":                                             "needs at least two directors",
 		"--directors 10.0.0.5,10.0.0.6,10.0.0.7 --mode priority":           "only for two directors without a witness",
 		"--directors 10.0.0.5,10.0.0.6 --witness 10.0.0.7 --mode priority": "only for two directors without a witness",

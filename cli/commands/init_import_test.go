@@ -74,7 +74,7 @@ func TestInitFromImport(t *testing.T) {
 		lacks   string
 		want    []string
 	}{
-		{two, 0, "realserver", []string{"a partition gives two owners", "replace PASSWORD in each",
+		{two, 0, "realserver", []string{"a partition gives two holders", "replace PASSWORD in each",
 			`5/director.yaml .*interface: eth7 scripts: true .*role_hooks:.*'a#b'.*mode: priority.*groups: \[a, b\] priority: 150 preempt: true`,
 			`6/director.yaml .*role_hooks:.*name: director2 key_file.*priority: 149 .*trackers: - \{name: db`}},
 		{two + "--witness 10.0.0.7", 0, "mode: priority", []string{`7/realserver.yaml .*vips: \[\].*groups: \[a, b\]`}},

@@ -129,7 +129,7 @@ func (f *initForm) thirdVote() error {
 	if !f.out.NeedsWitness() && !f.c.IsSet("witness") {
 		return nil
 	}
-	const question = "Two directors need a third vote. Without one, they use mode: priority, and a partition gives two owners.\n" +
+	const question = "Two directors need a third vote. Without one, they use mode: priority, and a partition gives two holders.\n" +
 		"Address of a third host, which only votes, or none"
 	err := f.read("witness", question, func(list []string) (err error) {
 		f.out.Witnesses = nil
@@ -141,7 +141,7 @@ func (f *initForm) thirdVote() error {
 		return err
 	})
 	if errors.Is(err, errNoInput) {
-		return fmt.Errorf("%w; if there is no third host, use --mode priority, with which a partition gives two owners", err)
+		return fmt.Errorf("%w; if there is no third host, use --mode priority, with which a partition gives two holders", err)
 	}
 	return err
 }

@@ -2,7 +2,7 @@ title: A floating address in front of HAProxy, with keepalived and with Drover
 observe: |
   Two hosts run HAProxy and share one address, without real servers or IPVS services. keepalived has it first: when the two
   hosts cannot reach each other, both answer for it. Drover then takes over without losing a request. Watch: the same partition
-  no longer gives two owners, stopping HAProxy moves the address, and stopping both leaves it in place. Finally keepalived
+  no longer gives two holders, stopping HAProxy moves the address, and stopping both leaves it in place. Finally keepalived
   gets it back.
 timeout: 240s
 networks:
@@ -110,10 +110,10 @@ scenario:
     until:
       - run: {host: lb1, command: [drover, status, --check]}
 
-  # The partition that gave keepalived two owners, and then one that also separates lb1 from the witness.
+  # The partition that gave keepalived two holders, and then one that also separates lb1 from the witness.
   - name: partition
     separate: {from: lb1, to: lb2}
-  - wait: 4s # keepalived had two owners after that time
+  - wait: 4s # keepalived had two holders after that time
   - expect:
       - holders: {address: 10.0.0.100, since: partition, hosts: [lb1]}
   - separate: {from: lb1, to: witness}

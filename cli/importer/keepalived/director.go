@@ -137,7 +137,7 @@ func (c *converter) voters() (name string, lines []string) {
 	own := addresses[0]
 	slices.Sort(addresses) // so that the files of all hosts give the same list
 	if len(addresses) == 2 {
-		lines = []string{"  mode: priority # as with VRRP, a partition gives two owners; a witness prevents that: docs/floating-address.md"}
+		lines = []string{"  mode: priority # as with VRRP, a partition gives two holders; a witness prevents that: docs/floating-address.md"}
 	}
 	lines = append(lines, "  voters: # the same list on all hosts")
 	for i, a := range addresses {
