@@ -99,7 +99,8 @@ func initCommand() *cli.Command {
 				return err
 			}
 			if cluster.Priority {
-				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two holders: if the directors cannot reach each other, "+
+				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two holders: "+
+					"if the directors cannot reach each other, "+
 					"both hold the virtual IPs. A witness on a third host prevents that.")
 			}
 			if warning != "" {
