@@ -35,7 +35,7 @@ func restartCommand() *cli.Command {
 		UsageText: "drover restart [--force] [options] [director|speaker|realserver|distributor...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over, " +
 			"which ends the connections to a floating address. It skips standbys whose trackers are worse than its own. " +
-			"If no other director can take a VIP, it pauses for less than a second, " +
+			"If no other director can take a VIP, it pauses until the new process and its trackers have started, " +
 			"and its connections continue. A standalone or anycast director keeps forwarding, and routers keep their routes. " +
 			"The voters and speakers of a cluster restart one at a time, even if this command runs on all " +
 			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so do the " +
