@@ -26,17 +26,6 @@ type Shift struct {
 	What          string  `json:"what,omitempty" doc:"The message for the history."`
 }
 
-// PoolNames returns the pools of a service; nil if it has none.
-func (s *Service) PoolNames() (names []string) {
-	if s.Pool != "" && len(s.Shares) == 0 {
-		return []string{s.Pool}
-	}
-	for _, x := range s.Shares {
-		names = append(names, x.Pool)
-	}
-	return names
-}
-
 // DescribeShares returns a text such as "blue 95% (actual 100%), green 5% (actual 0%)".
 func DescribeShares(shares []Share) string {
 	texts := make([]string, len(shares))

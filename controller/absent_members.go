@@ -59,7 +59,7 @@ func (a *absentMembers) addTo(want plan.State, s *spec.Spec, now time.Time) plan
 		if w := want.Find(svc.Key); w != nil && len(absent) > 0 {
 			remaining[svc.Key] = absent
 			w.Servers = append(w.Servers, absent...)
-			if w.Scheduler == "sh" || w.Scheduler == "mh" {
+			if svc.Hashes() {
 				w.Flags |= ipvs.Sched1 // otherwise they drop the clients of a server with weight 0
 			}
 		}

@@ -81,7 +81,14 @@ func OfBalancer(b Balancer) Table {
 
 // InScope reports whether u, which may be nil, may see and drain a service or a pool.
 func InScope(u *access.User, s *api.Service) bool {
-	return u == nil || u.CoversService(s.Name, s.PoolNames()...)
+	if u == nil {
+		return true
+	}
+	pools := []string{s.Pool}
+	for _, x := range s.Shares {
+		pools = append(pools, x.Pool)
+	}
+	return u.CoversService(s.Name, pools...)
 }
 
 // visibleServices returns the services and pools in the scope of the user.

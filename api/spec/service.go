@@ -277,7 +277,7 @@ func (s *serviceReader) scheduling() {
 			r.Errorf(v.Pos, "scheduler_flags", "%q is set twice", v.Text)
 		default:
 			svc.Flags |= f.bit
-			if f.scheduler == "" && (svc.Scheduler != "sh" && svc.Scheduler != "mh" || f.bit == ipvs.Sched3) {
+			if f.scheduler == "" && (!svc.Hashes() || f.bit == ipvs.Sched3) {
 				s.warn(v.Pos, s.place, "scheduler_flags: the scheduler %s ignores %s", svc.Scheduler, v.Text)
 			}
 		}
@@ -431,7 +431,7 @@ func (s *serviceReader) servers() {
 	at := s.raw.Scheduler.Pos
 	limited := read.refuses || slices.ContainsFunc(s.svc.Members, func(m MemberSettings) bool { return m.Upper != 0 })
 	sch := s.svc.Scheduler
-	if hashes := sch == "mh" || sch == "sh"; hashes && limited && s.svc.Flags&ipvs.Sched1 == 0 {
+	if s.svc.Hashes() && limited && s.svc.Flags&ipvs.Sched1 == 0 {
 		s.warn(at, s.place, "scheduler %s drops connections of clients whose server is above its upper_threshold: set "+
 			"scheduler_flags: [%s-fallback]", sch, sch)
 	}

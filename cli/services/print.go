@@ -28,7 +28,11 @@ func Print(w io.Writer, list *api.Services, wide bool, p output.Paint, now time.
 		s := &list.Services[i]
 		row := []string{s.Name, s.Service, s.Scheduler, p.State(s.State), "-", "-", fmt.Sprint(s.Counts.Active), fmt.Sprint(s.Counts.Inactive)}
 		if wide {
-			row = append(append(row, counters(s.Counts, s.Traffic)...), "-", cmp.Or(strings.Join(s.PoolNames(), ","), "-"))
+			pools := cmp.Or(s.Pool, "-")
+			for k := 1; k < len(s.Shares); k++ { // Pool is the first
+				pools += "," + s.Shares[k].Pool
+			}
+			row = append(append(row, counters(s.Counts, s.Traffic)...), "-", pools)
 		}
 		remark := reasons(s.Reasons)
 		if remark == "-" && ServedBy(s) != "" {

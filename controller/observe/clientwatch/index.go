@@ -48,7 +48,7 @@ func newIndex(s *spec.Spec) *index {
 			x.limited[svc.Key] = svc
 		}
 		x.servers += len(svc.RealServers)
-		x.hashes = x.hashes || svc.Transport() != ipvs.UDP && (svc.Scheduler == "sh" || svc.Scheduler == "mh")
+		x.hashes = x.hashes || (svc.Transport() != ipvs.UDP && svc.Hashes())
 		x.masquerades = x.masquerades || masquerades(svc)
 	}
 	return x
