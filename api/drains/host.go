@@ -27,13 +27,17 @@ func SameHost(name string, agent []netip.Addr, all []Listing) (out []Listing) {
 		addresses, groups = hostOf(name, all)
 	}
 	for _, l := range all {
-		// Unrelated programs share the address of localhost.
-		local := l.Address == netip.IPv6Loopback() || l.Address == netip.AddrFrom4([4]byte{127, 0, 0, 1})
-		if l.Name != name && !local && slices.Contains(addresses, l.Address) && !slices.Contains(groups, l.Group) {
+		onHost := !isLocalhost(l.Address) && slices.Contains(addresses, l.Address)
+		if l.Name != name && onHost && !slices.Contains(groups, l.Group) {
 			out = append(out, l)
 		}
 	}
 	return out
+}
+
+// isLocalhost reports whether an address is that of localhost, which unrelated programs share.
+func isLocalhost(a netip.Addr) bool {
+	return a == netip.IPv6Loopback() || a == netip.AddrFrom4([4]byte{127, 0, 0, 1})
 }
 
 // hostOf returns the addresses that a name stands for, and the groups that list the name: their other servers are distinct from it.
@@ -59,6 +63,8 @@ func hostOf(name string, all []Listing) (addresses []netip.Addr, groups []string
 type Aliases struct {
 	Services []Listing // Group is the endpoint of the service
 	Pools    []string  // names in the pools of distributors
+
+	host *Host // replaces Services and the name for the request of a host about itself
 }
 
 // poolsGroup starts the group of listings in a pool of distributors.

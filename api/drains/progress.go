@@ -90,7 +90,7 @@ func (r *Report) Result(visible func(*api.Service) bool) *admin.DrainProgress {
 // Progress returns the progress of the drain that q has started or ended. s is the specification in force.
 func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster) Report {
 	out := NewReport()
-	aliases := FindAliases(s, cluster.Members, q.Server)
+	aliases := q.aliases(s, cluster.Members)
 	only, _ := q.Service.Find(s)
 	for i := range list.Services {
 		svc := &list.Services[i]
@@ -103,12 +103,32 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 		for j := range svc.Servers {
 			x := &svc.Servers[j]
 			if at := edit.ParseServer(x.Server); q.selects(aliases, svc.Service, x.Name, at.Addr, at.Port) {
-				out.AddServer(svc, withRequested(x, requestedDrain(s, svc.Service, x.Name)))
+				out.AddServer(svc, q.asRequested(s, cluster.Members, svc.Service, x))
 			}
 		}
 	}
 	out.addDistributors(s, cluster, q.distributed(s, cluster.Members, aliases))
 	return out
+}
+
+// asRequested returns the state of a real server of the service with an endpoint, with the drain that s requests. The director follows
+// any server with weight 0 like a drain. If no undrain would change that weight, the server counts as a reserve instead.
+func (q Request) asRequested(s *spec.Spec, members []api.Member, endpoint string, x *api.Server) *api.Server {
+	svc, err := edit.Ref{Name: endpoint}.Find(s)
+	if err != nil {
+		return x
+	}
+	node := cmp.Or(x.Node, x.Name) // a member is named by its address if a listed server has its name
+	requested, keepsZero := svc.MemberDrain(node), hasZeroWeight(svc, members, node)
+	if i := (edit.ServerRef{Name: x.Name}).Index(svc); i >= 0 {
+		requested, keepsZero = svc.RealServers[i].Drain, q.Self && svc.RealServers[i].Weight == 0
+	}
+	if requested.On || !keepsZero {
+		return withRequested(x, requested)
+	}
+	out := *x
+	out.Reasons = []api.Reason{{Code: api.ReasonReserve, Text: zeroWeightText}}
+	return &out
 }
 
 // withRequested corrects the state of a real server whose requested drain has not reached the reconcile loop yet.
@@ -163,6 +183,8 @@ func (r *Report) addPools(s *spec.Spec, cluster *api.Cluster, names []string) {
 				x.Reasons = []api.Reason{{Text: "no distributor is running"}}
 			case len(late) > 0:
 				x.Reasons = []api.Reason{{Text: "the change has not reached " + strings.Join(late, ", ") + " yet"}}
+			case x.Weight == 0:
+				x.Reasons = []api.Reason{{Code: api.ReasonReserve, Text: zeroWeightText}}
 			}
 			if len(x.Reasons) > 0 {
 				x.State = api.Out
@@ -170,17 +192,6 @@ func (r *Report) addPools(s *spec.Spec, cluster *api.Cluster, names []string) {
 			r.AddServer(&pool, x)
 		}
 	}
-}
-
-// requestedDrain returns the drain that s requests for a real server of the service with an endpoint.
-func requestedDrain(s *spec.Spec, endpoint, name string) spec.Drain {
-	if svc, err := (edit.Ref{Name: endpoint}).Find(s); err == nil {
-		if i := (edit.ServerRef{Name: name}).Index(svc); i >= 0 {
-			return svc.RealServers[i].Drain
-		}
-		return svc.MemberDrain(name)
-	}
-	return spec.Drain{}
 }
 
 // PoolsWith returns the pools of distributors that have a real server with a name.

@@ -41,12 +41,10 @@ func (e drainEditor) edit(ctx context.Context, order json.RawMessage, ch *admin.
 		return nil, err
 	}
 	q := drains.NewRequest(cmp.Or(o.OfSelf, &o.Drain))
+	q.Self = o.OfSelf != nil
 	how, err := q.Edit(ctx, e, cluster.Members, doc)
 	if err != nil {
 		return nil, err
-	}
-	if o.OfSelf != nil {
-		how = q.OfSelf(how, cluster.Members)
 	}
 	var effects []drains.Effect
 	r, err := edit.Apply([]byte(doc.Content), func(next *spec.Spec) error {

@@ -109,10 +109,14 @@ func (s *Server) recordForwarded(q *admin.Drain, out *admin.Changed) {
 
 // DrainProgress implements [routes.Balancer].
 func (s *Server) DrainProgress(ctx context.Context, t admin.DrainTarget) (*admin.DrainProgress, error) {
+	return s.progressOf(ctx, drains.RequestFor(t))
+}
+
+func (s *Server) progressOf(ctx context.Context, q drains.Request) (*admin.DrainProgress, error) {
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
 		return nil, err
 	}
-	q, u := drains.RequestFor(t), access.FromContext(ctx)
+	u := access.FromContext(ctx)
 	written, _ := s.View.Specifications()
 	cluster, err := s.View.ClusterWithoutChecks(ctx)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/api/drains"
-	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/api/spec/speckeys"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/internal/admin"
@@ -77,7 +76,9 @@ func (s *Server) viewSelf(ctx context.Context, node string, target *admin.DrainT
 		return context.Cause(ctx)
 	}
 	if target != nil {
-		out.Progress, err = s.DrainProgress(ctx, admin.DrainTarget{Server: node, Service: target.Service})
+		q := drains.RequestFor(admin.DrainTarget{Server: node, Service: target.Service})
+		q.Self = true
+		out.Progress, err = s.progressOf(ctx, q)
 	} else {
 		out.Services, err = s.servicesOn(ctx, node)
 	}
@@ -97,16 +98,16 @@ func (s *Server) servicesOn(ctx context.Context, node string) (*api.Services, er
 	if err != nil {
 		return nil, err
 	}
-	aliases := drains.FindAliases(&s.director.Specification.Written().Spec, cluster.Members, edit.ServerRef{Name: node})
+	host := drains.FindHost(&s.director.Specification.Written().Spec, cluster.Members, node)
 	pools := list.Pools
 	list.Services, list.Pools = []api.Service{}, nil
 	each(func(svc *api.Service) {
-		if own, ok := drains.OnHost(svc, node, aliases); ok {
+		if own, ok := host.Select(svc); ok {
 			list.Services = append(list.Services, own)
 		}
 	})
 	for i := range pools {
-		if own, ok := drains.OnHost(&pools[i], node, aliases); ok {
+		if own, ok := host.Select(&pools[i]); ok {
 			list.Pools = append(list.Pools, own)
 		}
 	}
