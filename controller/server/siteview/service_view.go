@@ -326,7 +326,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	} else if why := whyInReserve(svc, r, &d, &verdict); why != nil {
 		d.Reasons = append(d.Reasons, *why)
 	} else {
-		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member && hasOwnZeroWeight(svc, r))...)
+		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member, hasOwnZeroWeight(svc, r))...)
 	}
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
@@ -432,8 +432,9 @@ func (v *view) isReplica(svc *spec.Service, r *spec.RealServer) bool {
 }
 
 // whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is
-// the agent at its address, or nil; byAgent is set if the server has weight 0, and no setting of the service overrides that agent's.
-func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, byAgent bool) []api.Reason {
+// the agent at its address, or nil; member is set if the server is in the service through that agent's pool; byAgent is set if it has
+// weight 0, and no setting of the service overrides that agent's.
+func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, member, byAgent bool) []api.Reason {
 	how := ""
 	switch {
 	case d.Drain == nil || (!r.Drain.On && d.State != admin.Draining):
@@ -453,9 +454,12 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"),
 			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
-	case byAgent && a.agent.Weight == 0:
+	case member && byAgent && a.agent.Weight == 0:
 		return []api.Reason{{Source: "agent", Text: "its agent announces weight 0, and it " + cmp.Or(how, "gets no new connections"),
 			Change: fmt.Sprintf("drover server edit -w 1 %s %s, or raise weight in the file of its agent", quoting.Shell(s.Name), a.name)}}
+	case member && !byAgent && r.Weight == 0: // an undrain would not change that
+		return []api.Reason{{Source: "specification", Text: "has weight 0, and " + cmp.Or(how, "gets no new connections"),
+			Change: fmt.Sprintf("drover server edit -w 1 %s %s", quoting.Shell(s.Name), a.name)}}
 	case r.Weight == 0:
 		return []api.Reason{{Source: "specification", Text: "has weight 0, and " + cmp.Or(how, "gets no new connections"),
 			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
