@@ -30,7 +30,7 @@ const (
 type portionedPool struct {
 	share   float64 // of all such pools, so that their shares add up to 1
 	members []int   // indexes of the real servers, by ascending weight
-	sum     float64 // of their weights
+	sum     int64   // of their weights
 }
 
 // division finds the kernel's weights for the pools of a service.
@@ -59,16 +59,13 @@ func DivideShares(svc *spec.Service, weights []uint32) {
 	}
 	switch {
 	case len(d.pools) == 1:
-	case d.maglev:
+	case d.maglev, d.follows(configured):
 		d.apportion(d.bestCycle(), weights)
 	default:
 		// wrr keeps its place in the cycle when weights change, so each new length could give the smallest pool an extra turn. The steps of
 		// a slow start and load-based factors therefore share one length.
 		cycle := newDivision(svc, configured).bestCycle()
-		if !d.follows(configured) {
-			cycle *= max(1, d.longCycle(shortCycle/2)/cycle)
-		}
-		d.apportion(cycle, weights)
+		d.apportion(cycle*max(1, d.longCycle(shortCycle/2)/cycle), weights)
 	}
 }
 
@@ -121,17 +118,27 @@ func (d *division) servers() (n int) {
 
 func servingPools(svc *spec.Service, weights []uint32) []portionedPool {
 	pools, percent := make([]portionedPool, len(svc.Shares)), 0.0
+	var sizes [spec.MaxShares + 1]int
+	for j := range svc.RealServers {
+		sizes[svc.RealServers[j].PoolNumber]++
+	}
+	for i := range pools {
+		pools[i].members = make([]int, 0, sizes[i+1])
+	}
 	for j := range svc.RealServers {
 		r := &svc.RealServers[j]
 		if share, _ := svc.ShareOf(r); share.Percent > 0 && weights[j] > 0 && !r.Backup {
 			p := &pools[r.PoolNumber-1]
-			p.share, p.members, p.sum = float64(share.Percent), append(p.members, j), p.sum+float64(weights[j])
+			p.share, p.members, p.sum = float64(share.Percent), append(p.members, j), p.sum+int64(weights[j])
 		}
 	}
 	pools = slices.DeleteFunc(pools, func(p portionedPool) bool { return p.sum == 0 })
+	byWeight := func(a, b int) int { return cmp.Compare(weights[a], weights[b]) }
 	for _, p := range pools {
 		percent += p.share
-		slices.SortStableFunc(p.members, func(a, b int) int { return cmp.Compare(weights[a], weights[b]) })
+		if !slices.IsSortedFunc(p.members, byWeight) {
+			slices.SortStableFunc(p.members, byWeight)
+		}
 	}
 	for i := range pools {
 		pools[i].share /= percent
@@ -145,7 +152,7 @@ func (d *division) cycles() (out []int) {
 	for _, p := range d.pools {
 		heaviest := float64(d.weights[p.members[len(p.members)-1]])
 		shortest = max(shortest, float64(len(p.members))/p.share) // each member needs at least weight 1
-		longest = min(longest, float64(d.limit)/(p.share*heaviest/p.sum))
+		longest = min(longest, float64(d.limit)/(p.share*heaviest/float64(p.sum)))
 	}
 	if d.maglev {
 		longest = min(longest, mhSlots)
@@ -169,15 +176,8 @@ func (d *division) apportion(cycle int, out []uint32) float64 {
 	var sums [spec.MaxShares]float64
 	var total, memberError, shareError float64
 	for i, p := range d.pools {
-		whole := max(math.Round(float64(cycle)*p.share), float64(len(p.members)))
-		left, weightLeft := whole, p.sum
-		for _, j := range p.members {
-			w := float64(d.weights[j])
-			k := min(max(math.Round(left*w/weightLeft), 1), float64(d.limit))
-			out[j], sums[i], left, weightLeft = uint32(k), sums[i]+k, left-k, weightLeft-w
-			ideal := whole * w / p.sum
-			memberError = max(memberError, math.Abs(k-ideal)/max(k, ideal))
-		}
+		sum, worst := d.fill(&p, max(int64(math.Round(float64(cycle)*p.share)), int64(len(p.members))), out)
+		sums[i], memberError = float64(sum), max(memberError, worst)
 		total += sums[i]
 	}
 	for i, p := range d.pools {
@@ -187,6 +187,22 @@ func (d *division) apportion(cycle int, out []uint32) float64 {
 		shareError += math.Mod(mhSlots, total) / mhSlots
 	}
 	return shareImportance*shareError + memberError
+}
+
+// fill divides whole among the members of a pool. It returns the sum of their weights, and the largest relative error of one.
+func (d *division) fill(p *portionedPool, whole int64, out []uint32) (sum int64, worst float64) {
+	weightLeft := p.sum
+	var lastW, lastK int64
+	for _, j := range p.members {
+		w := int64(d.weights[j])
+		k := min(max((2*(whole-sum)*w+weightLeft)/(2*weightLeft), 1), int64(d.limit)) // rounds to the nearest
+		out[j], sum, weightLeft = uint32(k), sum+k, weightLeft-w
+		if w != lastW || k != lastK { // most members of a large pool are equal
+			ideal := float64(whole*w) / float64(p.sum)
+			worst, lastW, lastK = max(worst, math.Abs(float64(k)-ideal)/max(float64(k), ideal)), w, k
+		}
+	}
+	return sum, worst
 }
 
 // ActualShares returns the percentage of the new clients that each of [spec.Service].Shares gets with the weights of the real servers.

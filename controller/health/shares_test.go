@@ -15,21 +15,29 @@ import (
 // withPools returns the service with keys, and with members of the pools blue and green.
 func withPools(t testing.TB, keys string, blue, green int) *spec.Spec {
 	t.Helper()
+	return new(webService(t, keys).Expand(poolMembers(blue, green)))
+}
+
+func webService(t testing.TB, keys string) *spec.Spec {
+	t.Helper()
 	const site = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, checks: tcp, %s}]"
 	f, err := spec.ParseSpec("test", fmt.Appendf(nil, site, keys))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var members []spec.Member
+	return &f.Spec
+}
+
+func poolMembers(blue, green int) (members []spec.Member) {
 	for i := range blue + green {
-		m := spec.Member{Name: fmt.Sprintf("blue%04d", i+1), Pool: "blue", Weight: 1, VIPs: []netip.Addr{f.Spec.Services[0].Addr},
+		m := spec.Member{Name: fmt.Sprintf("blue%04d", i+1), Pool: "blue", Weight: 1, VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")},
 			Address: netip.AddrFrom4([4]byte{10, 0, byte(i / 250), byte(1 + i%250)})}
 		if i >= blue {
 			m.Name, m.Pool = fmt.Sprintf("green%04d", i-blue+1), "green"
 		}
 		members = append(members, m)
 	}
-	return new(f.Spec.Expand(members))
+	return members
 }
 
 func divided(svc *spec.Service, change func(weights []uint32)) []uint32 {

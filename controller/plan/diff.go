@@ -227,11 +227,12 @@ func (p *Plan) changeServers(want *Service, wanted, present []ipvs.Destination) 
 
 // fixSlots gives a server that is about to get weight 0 the weight for its slots, and returns the result.
 func (p *Plan) fixSlots(s *Service, have *ipvs.Destination) *ipvs.Destination {
-	next := *have
-	next.Weight = s.Slots[have.DestKey]
-	if next.Weight == 0 || next.Weight == have.Weight {
+	weight := s.Slots[have.DestKey]
+	if weight == 0 || weight == have.Weight {
 		return have
 	}
+	next := *have
+	next.Weight = weight
 	p.Ops = append(p.Ops, Op{Kind: EditServer, Service: ipvs.Service{Key: s.Key}, Server: next, OldServer: have})
 	return &next
 }
