@@ -113,3 +113,24 @@ func TestCheckMembers(t *testing.T) {
 		}
 	}
 }
+
+// A shift to a pool without a serving member is an outage, also without min_servers.
+func TestShiftToAFailedPool(t *testing.T) {
+	for _, tc := range []struct {
+		name, next, down string
+		rejected         bool
+	}{
+		{"all clients", "pool: {blue: 0, green: 100}", "4", true},
+		{"the largest share", "pool: {blue: 40, green: 60}", "4", true},
+		{"a canary, whose clients stay with blue", "pool: {blue: 95, green: 5}", "4", false},
+		{"a healthy pool", "pool: {blue: 0, green: 100}", "", false},
+		{"a single pool only gets a warning", "pool: green", "4", false},
+	} {
+		old := webService(t, "pool: {blue: 100, green: 0}")
+		got := siteOf(old, tc.down).Outages(old, webService(t, tc.next))
+		rejected := slices.ContainsFunc(got, func(o Outage) bool { return o.Limited })
+		if rejected != tc.rejected || strings.Contains(fmt.Sprint(got), "min_servers") {
+			t.Errorf("%s: %+v", tc.name, got)
+		}
+	}
+}
