@@ -31,7 +31,7 @@ func tokenCommand() *cli.Command {
 			"ROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
 			"back), admin (also reads and changes the specification), previewer (only previews changes, without secrets), " +
 			"banner (only bans clients, and lifts its own bans), " +
-			"source:NAME (only writes that source), or deployer:LIST (only drains and undrains). LIST has names of services " +
+			"source:NAME (only writes that source), or deployer:LIST (only drains, undrains and shifts). LIST has names of services " +
 			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",
 		Flags: []cli.Flag{resultFlag,
 			&cli.StringFlag{Name: "expires", Usage: "let the token expire at `WHEN`: a date, a time in RFC 3339, or a duration such as 90d or 12h"}},
