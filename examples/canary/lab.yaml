@@ -65,6 +65,8 @@ scenario:
   - within: 30s
     until:
       - run: {host: d2, command: [drover, explain, web], output: 'blue 95% \(actual 95%\), green 5% \(actual 5%\)'}
+  # A port that the client has used before would return to its previous server.
+  - run: {host: client, command: [sh, -c, echo 10000 19999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - name: canary
     within: 120s
     until:
@@ -77,6 +79,7 @@ scenario:
   - within: 30s
     until:
       - run: {host: d1, command: [drover, explain, web], output: 'blue 50% \(actual 50%\), green 50% \(actual 50%\)'}
+  - run: {host: client, command: [sh, -c, echo 20000 29999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - name: half
     within: 120s
     until:

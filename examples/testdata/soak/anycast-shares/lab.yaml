@@ -70,6 +70,8 @@ scenario:
     until:
       - run: {host: d1, command: [drover, explain, echo], output: 'green 50% \(actual 50%\)'}
   - start: client/late
+  # A port that the client has used before would return to its previous server.
+  - run: {host: client, command: [sh, -c, echo 10000 19999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - name: half
     within: 120s
     until:
