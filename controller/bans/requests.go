@@ -117,7 +117,7 @@ func (s *Service) recordOf(by Caller, q *api.BanRequest, now time.Time) (r *reco
 		return nil, nil, err
 	}
 	if r.List != "" {
-		r.Prefixes, notes = withoutPrivate(r.Prefixes)
+		r.Prefixes, notes = withoutPrivate(r.Prefixes, q.Force)
 		slices.SortFunc(r.Prefixes, netip.Prefix.Compare)
 	}
 	if len(r.Prefixes) == 0 {
@@ -137,15 +137,15 @@ func (s *Service) recordOf(by Caller, q *api.BanRequest, now time.Time) (r *reco
 func isWide(p netip.Prefix) bool { return p.Bits() < widest4 || (p.Addr().Is6() && p.Bits() < widest6) }
 
 // withoutPrivate removes the ranges that published lists contain because they are not routed on the internet. A site's own clients and
-// servers are there.
-func withoutPrivate(list []netip.Prefix) (public []netip.Prefix, notes []string) {
+// servers are there. Without force, a wide prefix stays whole, because its parts could pass the limit on the width.
+func withoutPrivate(list []netip.Prefix, force bool) (public []netip.Prefix, notes []string) {
 	private := iprange.Set(iprange.NotPublic, nil)
 	var skipped []string
 	for _, p := range list {
 		switch {
 		case private.ContainsPrefix(p):
 			skipped = append(skipped, iprange.Text(p))
-		case private.OverlapsPrefix(p) && !isWide(p):
+		case private.OverlapsPrefix(p) && (force || !isWide(p)):
 			public = append(public, iprange.Subtract([]netip.Prefix{p}, iprange.NotPublic)...)
 			skipped = append(skipped, "a part of "+p.String())
 		default:

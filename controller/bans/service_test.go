@@ -177,6 +177,21 @@ func TestListsAreReplacedWithoutPrivateRanges(t *testing.T) {
 	})
 }
 
+func TestForcedListsSkipPrivateRangesToo(t *testing.T) {
+	inSite(t, func(s *site) {
+		d := s.start("d1")
+		wide := api.BanRequest{List: "wide", Prefixes: []string{"10.0.0.0/7"}}
+		if _, err := d.Ban(s.t.Context(), root, &wide); !strings.Contains(fmt.Sprint(err), "--force") {
+			t.Errorf("without force, got %v", err)
+		}
+		out := s.ban(d, root, api.BanRequest{List: "wide", Force: true}, "8.0.0.0/6", "::/2")
+		s.expect("with force", "[8.0.0.0/7 11.0.0.0/8 2000::/3]", d)
+		if notes := fmt.Sprint(out.Notes); !strings.Contains(notes, "a part of 8.0.0.0/6") {
+			t.Errorf("got the notes %s", notes)
+		}
+	})
+}
+
 func TestRejectedBans(t *testing.T) {
 	inSite(t, func(s *site) {
 		d, banner := s.start("d1"), as("jail", access.Banner)
