@@ -23,6 +23,11 @@ var (
 	lineEnds    = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	comment     = regexp.MustCompile(`[#;].*|(^|\s)//.*`)
 	addressLike = regexp.MustCompile(`\d[.:]|::`)
+	// semicolon matches the first separator of a spreadsheet's row with two addresses. Any other semicolon begins a comment.
+	semicolon = regexp.MustCompile(`^"?[\da-fA-F.:/]+"?;"?(\d+\.\d+\.|[\da-fA-F]*:[\da-fA-F]*:)`)
+	// spacedRange and spacedLength match a first entry that has spaces around its hyphen or slash, or a dash instead of the hyphen.
+	spacedRange  = regexp.MustCompile(`^([\da-fA-F.:]+)[\s\pZ]*(?:\p{Pd}|to)[\s\pZ]*(\d+\.|[\da-fA-F]*:)`)
+	spacedLength = regexp.MustCompile(`^([\da-fA-F.:]+)[\s\pZ]*/[\s\pZ]*([\d.]+(?:$|[\s,"]))`)
 	// padded matches an IPv4 address. Some lists fill each part to three digits, which are decimal.
 	padded = regexp.MustCompile(`^0*(\d+)\.0*(\d+)\.0*(\d+)\.0*(\d+)`)
 )
@@ -78,10 +83,7 @@ func entriesOf(line string) ([]string, error) {
 		}
 		return []string{object.CIDR}, nil
 	}
-	if strings.ContainsAny(line, "#;") || strings.Contains(line, "//") {
-		line = comment.ReplaceAllString(line, "")
-	}
-	columns := strings.FieldsFunc(line, func(c rune) bool { return unicode.IsSpace(c) || c == ',' || c == '"' })
+	columns := columnsOf(line)
 	switch {
 	case len(columns) < 2:
 		return columns, nil
@@ -99,6 +101,25 @@ func entriesOf(line string) ([]string, error) {
 		return columns, nil // several clients on one line
 	}
 	return columns[:1], nil
+}
+
+// columnsOf splits a line, without its comment. A range or a prefix at its start is one column, however it is spaced.
+func columnsOf(line string) []string {
+	if strings.Contains(line, ";") && semicolon.MatchString(line) {
+		line = strings.ReplaceAll(line, ";", ",")
+	}
+	if strings.ContainsAny(line, "#;") || strings.Contains(line, "//") {
+		line = comment.ReplaceAllString(line, "")
+	}
+	split := func(text string) []string {
+		return strings.FieldsFunc(text, func(c rune) bool { return unicode.IsSpace(c) || c == ',' || c == '"' })
+	}
+	columns := split(line)
+	if len(columns) == 1 && !strings.ContainsFunc(line, func(c rune) bool { return c > unicode.MaxASCII }) {
+		return columns // most lines of a long list
+	}
+	line = spacedRange.ReplaceAllString(strings.TrimLeft(line, `" `), "$1-$2")
+	return split(spacedLength.ReplaceAllString(line, "$1/$2"))
 }
 
 // maskLength returns the length of a netmask such as 255.255.255.0; 0 for any other text.
@@ -131,12 +152,15 @@ func unpadded(text string) string {
 	return padded.ReplaceAllString(text, "$1.$2.$3.$4")
 }
 
-// parseEntry is like [iprange.Parse], but accepts what firewalls do: host bits in a prefix.
+// parseEntry is like [iprange.Parse], but accepts what firewalls do: host bits in a prefix, and a netmask as its length.
 func parseEntry(text string) ([]netip.Prefix, error) {
 	from, to, isRange := strings.Cut(text, "-")
 	text = unpadded(from)
 	if isRange {
 		text += "-" + unpadded(to)
+	}
+	if address, mask, _ := strings.Cut(text, "/"); strings.HasPrefix(mask, "255.") && maskLength(mask) > 0 {
+		text = fmt.Sprint(address, "/", maskLength(mask))
 	}
 	if p, err := netip.ParsePrefix(text); err == nil {
 		text = p.Masked().String()
