@@ -120,9 +120,6 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 	}
 	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil,
 		Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log, Successor: opts.Witnesses})
-	if !opts.clustered() { // after a reboot, a standalone director takes over from itself
-		g.noteTakeover(spec.DefaultGroup)
-	}
 	g.vips.save, g.vips.renewed, g.vips.added = g.save, m.renewed, g.announce
 	g.vips.saveLater, g.vips.clustered = opts.clustered(), opts.clustered()
 	g.vips.active, g.vips.leased, g.vips.hides = g.active, g.leased, g.hides
