@@ -3,6 +3,7 @@ package director
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/api/healthcheck"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller/admission"
 )
 
 // simulateModules runs f on three directors. d1 is active, and prepare runs before they start.
@@ -54,6 +56,36 @@ func TestDirectorWithoutModulesRanksLast(t *testing.T) {
 		}
 		w.powerOff("d3")
 		w.until(recovery, "the best of the others takes over", func() bool { return w.holder() == "d2" })
+	})
+}
+
+// simFilter enforces lists of clients, unless it has an error.
+type simFilter struct{ err error }
+
+func (simFilter) Remove() error            { return nil }
+func (simFilter) Changed() <-chan struct{} { return nil }
+
+func (x simFilter) Enforce(f *spec.File, _ []spec.Service) admission.State {
+	if !slices.ContainsFunc(f.Spec.Services, func(s spec.Service) bool { return s.Clients.Restricts() }) {
+		return admission.State{}
+	}
+	return admission.State{Lists: x.err, ListsRun: x.err == nil}
+}
+
+func TestDirectorThatCannotEnforceListsRanksLast(t *testing.T) {
+	simulateModules(t, func(w *world) {
+		broken := simFilter{errors.New("no BPF")}
+		w.host("d1").filter, w.host("d2").filter, w.host("d3").filter = broken, broken, simFilter{}
+	}, func(w *world) {
+		w.keepsHolder("d1", 10*time.Second)
+		w.must(w.write("d1", strings.Replace(sourceText("web"), "port: 80", "port: 80, clients: {allow: [10.0.0.0/8]}", 1)))
+		w.until(recovery, "d3 takes over", func() bool { return w.holder() == "d3" })
+		w.keepsHolder("d3", 20*time.Second)
+		if got := fmt.Sprint(w.director("d3").Standings.MissingModules()); got != "map[d1:[bpf] d2:[bpf]]" {
+			w.t.Errorf("the missing modules are %s", got)
+		}
+		w.must(w.write("d3", sourceText("web")))
+		w.until(recovery, "all rank the same without lists", func() bool { return len(w.director("d3").Standings.MissingModules()) == 0 })
 	})
 }
 
