@@ -111,6 +111,38 @@ func TestDeploymentsKeepTheHistory(t *testing.T) {
 	}
 }
 
+// Bans are not in the specification, so no change of it adds or lifts one.
+func TestChangesOfTheSpecificationIgnoreBans(t *testing.T) {
+	t.Parallel()
+	x := newDeployment(t)
+	ban := func(path, prefix string) { x.must("POST", path, map[string][]string{"prefixes": {prefix}}) }
+	ban("/v1/bans", "203.0.113.1")
+	first := x.apply(siteOnPort(80))
+	var saved, later api.Document
+	x.ask("GET", "/v1/spec", nil, &saved)
+	ban("/v1/bans/lift", "203.0.113.1")
+	x.must("POST", "/v1/bans", api.BanRequest{Prefixes: []string{"203.0.113.2"}, Service: "web"})
+	x.ask("GET", "/v1/spec", nil, &later)
+	if later.Version != first || later.Content != saved.Content || strings.Contains(saved.Content, "203.0.113") {
+		t.Errorf("bans have changed the saved specification from %+v to %+v", saved, later)
+	}
+	expect := func(after, port string) {
+		t.Helper()
+		x.expect(port)
+		var bans []api.Ban
+		if x.ask("GET", "/v1/bans", nil, &bans); len(bans) != 1 || bans[0].Prefix.String() != "203.0.113.2/32" {
+			t.Errorf("after %s, the bans are %+v", after, bans)
+		}
+	}
+	x.apply(siteOnPort(81))
+	expect("apply", "81")
+	x.must("POST", "/v1/rollback", admin.Revert{})
+	expect("rollback", "80")
+	x.apply(siteOnPort(82))
+	x.must("PUT", "/v1/spec", admin.Change{Content: saved.Content})
+	expect("restore", "80")
+}
+
 func TestRollbackAndDrains(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
