@@ -2,16 +2,19 @@
 
 import { call, messageOf } from "./connection.js";
 import { clock, count, h } from "./elements.js";
-import { canChange, changeButton, firstRows, heading, label, moreRows, section, view } from "./model.js";
+import { canChange, changeButton, firstRows, heading, hello, label, moreRows, section, view } from "./model.js";
 
-let reading = false, result; // of the last request
+let reading = false, result, readBy; // of the last request
+const user = () => `${hello.who} ${hello.operator}`;
 
 // readClients asks for the servers of one client, or without an address for the busiest. By default, it repeats the last request.
 export async function readClients(address = result?.client?.address ?? "") {
+	const by = user();
 	reading = true;
 	const r = await call("clients?" + new URLSearchParams({ address })).catch(() => null);
 	result = r?.ok ? await r.json() : { error: r ? await messageOf(r) : "The daemon does not respond" };
 	reading = false;
+	readBy = by;
 	view.render(true);
 }
 
@@ -22,6 +25,7 @@ const table = (head, rows) => rows.length > 0 && h("div", { class: "card scroll"
 const button = (text, what) => canChange() && changeButton(text, what);
 
 export function showClients() {
+	if (readBy !== user()) result = null; // a viewer must not see what an operator has read
 	const { top, client: c, bans = [], error, when } = result ?? {}, read = top ?? c;
 	const address = canChange() && /^(\d+\.){3}\d+$|:.*:/.test(view.filter) ? view.filter : "";
 	return section("clients", "Clients",
@@ -31,8 +35,9 @@ export function showClients() {
 		c && h("pre", { class: "card note" }, result.text), c && button("Ban", { op: "ban", prefix: c.address }),
 		table(["Service", "Clients", "Connections", "Share", "Half-open", ""], (top?.services ?? []).flatMap((s) => [...s.networks, ...s.addresses ?? []]
 			.map((x) => [s.name, x.prefix, count(x.connections), percent(x.connections, s.connections), percent(x.half_open, x.connections), button("Ban", { op: "ban", prefix: x.prefix })]))),
-		table(["Banned", "Service", "Until", "By", "Reason", ""], firstRows("bans", bans).map((b) => [b.list ? `list ${b.list} (${b.prefixes})` : b.prefix,
-			b.service ?? "all", b.until?.replace("T", " ").slice(0, 19) ?? "it is lifted", b.by, b.reason,
+		table(["Banned", "Service", "Ends", "By", "Reason", ""], firstRows("bans", bans).map((b) => [
+			b.list ? `list ${b.list} (${b.prefixes})` : b.prefix,
+			b.service ?? "all", b.until?.replace("T", " ").slice(0, 19) ?? "never", b.by, b.reason,
 			button("Unban", { op: "unban", prefix: b.prefix, list: b.list, service: b.service })])),
 		moreRows("bans", bans),
 		when && label(`Read at ${clock(when)}${read.sampled ? ", from a sample" : ""}, and not updated. Bans: ${result.ban_count}; drover bans lists all.`));

@@ -22,8 +22,11 @@ type Table struct {
 }
 
 // NewTable returns the table of the kernel.
-func NewTable() *Table {
-	return newTable(func() (io.ReadCloser, error) { return os.Open("/proc/net/ip_vs_conn") })
+func NewTable() *Table { return TableAt("/proc/net/ip_vs_conn") }
+
+// TableAt returns the table in a file of the kernel's format.
+func TableAt(path string) *Table {
+	return newTable(func() (io.ReadCloser, error) { return os.Open(path) })
 }
 
 func newTable(open func() (io.ReadCloser, error)) *Table {

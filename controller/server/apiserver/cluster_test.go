@@ -124,7 +124,8 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	banned := bans.New(bans.Options{Store: banStore, Node: d.Node, Directors: d.Membership.Directors, Peers: d.Membership.Peers,
 		Supported: func(force bool) error { return d.Supports(speckeys.Bans, force) }, Specification: served, Log: log,
 		Event: func(text string) { eventLog.Add(slog.LevelInfo, notifyconf.Ban, "%s", text) }})
-	connected := clienttable.New(clienttable.Options{Table: clienttable.NewTable(), Services: table.Services, Node: d.Node,
+	connections := clienttable.TableAt(filepath.Join(dir, "ip_vs_conn"))
+	connected := clienttable.New(clienttable.Options{Table: connections, Services: table.Services, Node: d.Node,
 		Specification: served, Receives: d.Controller.Receives, Directors: d.Membership.Directors, Peers: d.Membership.Peers})
 	s := New(PartsOf(d), eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
 		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
