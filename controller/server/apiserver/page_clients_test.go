@@ -76,7 +76,8 @@ services: [{name: web, address: 192.0.2.10, port: 80, real_servers: [{name: web1
 		b.Run("document.getElementById('t-clients').scrollIntoView()")
 		b.Screenshot(os.Getenv("DROVER_PAGE_OUT"), picture)
 		if got := b.Run("return document.documentElement.scrollWidth - document.documentElement.clientWidth"); got != "0" {
-			const wide = "return [...document.querySelectorAll('main > *')].filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.dataset.key)"
+			const wide = `return [...document.querySelectorAll('main > *')]
+				.filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.dataset.key)`
 			t.Errorf("%s: the page is %s pixels too wide, in %s", picture, got, b.Run(wide))
 		}
 	}
