@@ -48,13 +48,14 @@ func acceptIPVSCalls(t *testing.T) {
 }
 
 // dump runs keepalived as lb1 until it has printed its configuration. started is false if it rejects the file or crashes.
-func dump(t *testing.T, keepalived, dir string) (lines []string, started bool) {
+func dump(t *testing.T, keepalived, dir string, options ...string) (lines []string, started bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	cmd := exec.CommandContext(ctx, keepalived, "--dump-conf", "-nlGR", "-i", "lb1", "-f", in("keepalived.conf"),
 		"-p", in("main.pid"), "-r", in("vrrp.pid"), "-c", in("checker.pid"))
+	cmd.Args = append(cmd.Args, options...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	output, err := cmd.StderrPipe()

@@ -53,6 +53,9 @@ func TestImportAgreesWithKeepalived(t *testing.T) {
 		lines, started := dump(t, keepalived, dir)
 		r, err := Read(filepath.Join(dir, "keepalived.conf"), Options{ID: "lb1", Installed: func() Version { return version }})
 		verdict, differences := compareWithDump(r, err, lines, started)
+		if len(differences) > 0 && hasNote(r, "without a {") && corruptsMemory(t, keepalived, dir) {
+			verdict, differences = "undefined in keepalived", nil
+		}
 		counts[verdict]++
 		if len(differences) > 0 {
 			t.Errorf("-seed %d -files 1:\n%s", seed, strings.Join(differences, "\n"))
@@ -111,16 +114,30 @@ var stated = map[string]*regexp.Regexp{
 var (
 	unknownInterface = regexp.MustCompile(`interface .* doesn't exist`)
 	// After an invalid address without a {, keepalived applies the following lines to memory that it has not allocated for them.
-	corrupts = regexp.MustCompile(`(?s)Invalid (real|virtual) server .*Missing '\{'`)
+	corrupts = regexp.MustCompile(`Invalid (real|virtual) server .*\n.*Missing '\{'`)
 )
+
+// corruptsMemory reports whether the checker process logs the two lines of corrupts in a row. It runs keepalived without the VRRP process,
+// whose lines could come between them.
+func corruptsMemory(t *testing.T, keepalived, dir string) bool {
+	t.Helper()
+	lines, _ := dump(t, keepalived, dir, "--check")
+	lines = slices.DeleteFunc(lines, mainProcessLine.MatchString)
+	return corrupts.MatchString(strings.Join(lines, "\n"))
+}
+
+// mainProcessLine matches what the main process logs while the checker reads the file.
+var mainProcessLine = regexp.MustCompile(`^(Starting Healthcheck child|Startup complete)`)
+
+func hasNote(r *importer.Result, text string) bool {
+	return r != nil && strings.Contains(fmt.Sprint(r.Report), text)
+}
 
 func compareWithDump(r *importer.Result, err error, lines []string, started bool) (verdict string, differences []string) {
 	// The import may run on another host, so drover-director --check reports interfaces that do not exist.
-	log := strings.Join(lines, "\n")
-	if unknownInterface.MatchString(log) {
+	if slices.ContainsFunc(lines, unknownInterface.MatchString) {
 		return "unknown interface", nil
 	}
-	started = started && !corrupts.MatchString(log)
 	if !started && (err != nil || r.Report.Count(importer.Translated) < len(r.Report)) {
 		return "rejected by keepalived", nil
 	}
