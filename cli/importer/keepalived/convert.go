@@ -37,7 +37,7 @@ func Read(path string, o Options) (*importer.Result, error) {
 	r.hosts.requireNamed(o.ID)
 	noteUnread(root, r.out)
 	c := converter{options: o, dialect: d, groups: map[string]*Node{}, scripts: map[string]*Node{}, keys: map[ipvs.Key]int{},
-		obstacles: map[[3]string]*program.Obstacle{}, stoppers: map[string]bool{}}
+		obstacles: map[[3]string]*program.Obstacle{}, scan: program.KeepalivedScan{}}
 	c.all(root)
 	return &c.out, nil
 }
@@ -48,8 +48,8 @@ type converter struct {
 	dialect   dialect
 	out       importer.Result
 	obstacles map[[3]string]*program.Obstacle // by program, wrapped program and user
-	stoppers  map[string]bool                 // whether a script stops keepalived, by its path
-	groups    map[string]*Node                // virtual_server_group by name
+	scan      program.KeepalivedScan
+	groups    map[string]*Node // virtual_server_group by name
 	instances []*instance
 	scripts   map[string]*Node  // vrrp_script by name
 	keys      map[ipvs.Key]int  // index of a service in the result

@@ -6,8 +6,6 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -75,30 +73,7 @@ func (c *converter) checkCommand(n *Node, user string) []string {
 	if len(after) > 0 {
 		n.approximate("keepalived runs it without the words after the program, as they are not within its quotes")
 	}
-	if c.stopsKeepalived(argv) {
-		n.refuse("it stops keepalived to cause a failover, which has no effect on a director: let it exit with 1 instead")
-	}
 	return c.runnable(n, argv, user)
-}
-
-// stopCommand matches a line of a script that stops keepalived.
-var stopCommand = regexp.MustCompile(`(?m)^[^#\n]*(\b(stop|p?kill|killall)\b[^\n;&|]*keepalived|keepalived\S*\s+stop\b)`)
-
-// stopsKeepalived reports whether a command, or a script that it names, stops keepalived.
-func (c *converter) stopsKeepalived(argv []string) bool {
-	return stopCommand.MatchString(strings.Join(argv, " ")) || slices.ContainsFunc(argv[:min(len(argv), 2)], func(path string) bool {
-		const maxScript = 64 << 10
-		stops, known := c.stoppers[path]
-		if !known {
-			info, err := os.Stat(path)
-			if err == nil && info.Mode().IsRegular() && info.Size() <= maxScript {
-				script, _ := os.ReadFile(path) // the user of the script may have more rights
-				stops = stopCommand.Match(script)
-			}
-			c.stoppers[path] = stops
-		}
-		return stops
-	})
 }
 
 // runnable adapts a command to the program on this host, and reports if it cannot start. Such a command stays, because the import may
@@ -106,6 +81,10 @@ func (c *converter) stopsKeepalived(argv []string) bool {
 func (c *converter) runnable(n *Node, argv []string, user string) []string {
 	if argv == nil {
 		return nil
+	}
+	if c.scan.Finds(argv) {
+		n.refuse("it controls keepalived or looks for its process, but a director replaces keepalived: remove that command; " +
+			"a tracker causes a failover by exiting with 1")
 	}
 	if user == "root" && c.globals.find("enable_script_security") != nil {
 		if path := replaceableByOthers(argv[0]); path != "" {
