@@ -70,14 +70,14 @@ func planTakeover(c *cli.Context, planned *spec.File) error {
 		return err
 	}
 	listScripts(c.App.ErrWriter, planned, sandbox)
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(shared), c.App.ErrWriter
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(shared), io.MultiWriter(c.App.ErrWriter) // not a file, so that it gets a pipe
 	result, err := cmd.Output()
 	var trial api.TakeoverTrial
 	if err == nil {
 		err = json.Unmarshal(result, &trial)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to run the checks with %s: %v", filepath.Base(cmd.Path), cmp.Or(ctx.Err(), err))
+		return fmt.Errorf("failed to run the checks %s: %v", sandbox, cmp.Or(ctx.Err(), err))
 	}
 	return reportTrial(c, &trial)
 }
@@ -94,9 +94,10 @@ func directorFileFor(path string) string {
 // listScripts names the programs that the trial runs, without their arguments, which may be secret.
 func listScripts(w io.Writer, f *spec.File, sandbox string) {
 	var lines []string
+	scan := program.KeepalivedScan{} // the trial reports these instead
 	for _, p := range f.Programs() {
 		line := fmt.Sprintf("  %s as %s, for %s\n", quoting.Terminal(cmp.Or(program.Wrapped(p.Argv), p.Argv[0])), p.User, p.Of)
-		if p.Decides && !slices.Contains(lines, line) {
+		if p.Decides && !slices.Contains(lines, line) && !scan.Finds(p.Argv) {
 			lines = append(lines, line)
 		}
 	}

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -23,25 +24,26 @@ var keepalivedProtocols = []int{unix.RTPROT_KEEPALIVED, 112}
 // probeRounds is how often other hosts are asked for a VIP, so that one late reply causes no difference.
 const probeRounds = 3
 
-// address is a global address of this host, other than on a loopback interface.
+// address is an address of this host.
 type address struct {
 	netip.Prefix
 	link string
-	// extra is set if the address is permanent, and follows another one of its network or has no network of its own, as VIPs do.
+	// extra is set if the address is permanent, and follows another one of its interface or has no network of its own, as VIPs do.
 	extra bool
 }
 
 // network has the addresses and routes of this host.
 type network struct {
-	addresses []address
+	addresses []address    // global, and not on a loopback interface
+	loopback  []address    // global
+	linkLocal []address    // added without duplicate address detection
 	elsewhere []arp.Claim  // the VIPs for which another host replies
 	routes    []difference // those that keepalived has added, and its rules
 }
 
 func readNetwork(ctx context.Context, f *spec.File) (n *network, err error) {
 	n = new(network)
-	n.addresses, err = readAddresses()
-	if err != nil {
+	if err := n.readAddresses(); err != nil {
 		return nil, fmt.Errorf("failed to list the addresses: %w", err)
 	}
 	n.routes, err = keepalivedRoutes()
@@ -56,40 +58,61 @@ func readNetwork(ctx context.Context, f *spec.File) (n *network, err error) {
 	return n, nil
 }
 
-func readAddresses() (out []address, err error) {
+func (n *network) readAddresses() error {
 	all, err := hostaddr.Details(nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	links, err := net.Interfaces()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, link := range links {
-		first := len(out)
-		for i := range all {
-			a := &all[i]
-			ip, _ := netip.AddrFromSlice(a.IP)
-			bits, _ := a.Mask.Size()
-			if a.LinkIndex == link.Index && link.Flags&net.FlagLoopback == 0 && ip.IsGlobalUnicast() {
-				out = append(out, address{netip.PrefixFrom(ip.Unmap(), bits), link.Name, a.Flags&unix.IFA_F_PERMANENT != 0})
-			}
-		}
-		keepExtra(out[first:])
+	for i := range links {
+		n.addLink(&links[i], all)
 	}
-	return out, nil
+	return nil
 }
 
-// keepExtra clears extra for the oldest address of each family of an interface. The kernel lists IPv6 addresses newest first.
-func keepExtra(list []address) {
+// vrrpMAC begins the MAC addresses of virtual routers (RFC 5798, section 7.3).
+var vrrpMAC = []byte{0, 0, 0x5e, 0}
+
+// addLink records the addresses of an interface.
+func (n *network) addLink(link *net.Interface, all []netlink.Addr) {
+	var global []address
+	for i := range all {
+		if all[i].LinkIndex != link.Index {
+			continue
+		}
+		ip, _ := netip.AddrFromSlice(all[i].IP)
+		bits, _ := all[i].Mask.Size()
+		a := address{netip.PrefixFrom(ip.Unmap(), bits), link.Name, all[i].Flags&unix.IFA_F_PERMANENT != 0}
+		switch {
+		case ip.IsLinkLocalUnicast() && all[i].Flags&unix.IFA_F_NODAD != 0: // as keepalived adds IPv6 VIPs
+			n.linkLocal = append(n.linkLocal, a)
+		case !ip.IsGlobalUnicast():
+		case link.Flags&net.FlagLoopback != 0:
+			n.loopback = append(n.loopback, a)
+		default:
+			global = append(global, a)
+		}
+	}
+	if !bytes.HasPrefix(link.HardwareAddr, vrrpMAC) { // such an interface has no address of its own
+		keepExtra(global, link.Flags&net.FlagPointToPoint != 0)
+	}
+	n.addresses = append(n.addresses, global...)
+}
+
+// keepExtra clears extra for the oldest address of each family of an interface, if it has a network or the interface is a tunnel. The
+// kernel lists IPv6 addresses newest first.
+func keepExtra(list []address, tunnel bool) {
 	for i := range list {
 		a, older := &list[i], list[:i]
 		if a.Addr().Is6() {
 			older = list[i+1:]
 		}
-		a.extra = a.extra && slices.ContainsFunc(older, func(o address) bool {
-			return o.Addr().Is4() == a.Addr().Is4()
-		})
+		follows := slices.ContainsFunc(older, func(o address) bool { return o.Addr().Is4() == a.Addr().Is4() })
+		lacksNetwork := a.IsSingleIP() && !tunnel
+		a.extra = a.extra && (follows || lacksNetwork)
 	}
 }
 
@@ -153,7 +176,7 @@ func (n *network) compareVIPs(f *spec.File) (out []difference, same int) {
 		case v.IsAnycast():
 		case own != nil && (own.link != link || own.Prefix != v.Prefix):
 			out = append(out, differs(name, "it is %s on %s now, and would be %s on %s", own.Prefix, own.link, v.Prefix, link))
-		case own != nil:
+		case own != nil, slices.ContainsFunc(n.loopback, func(o address) bool { return o.link == link && o.Prefix == v.Prefix }):
 			same++
 		case !slices.Contains(n.elsewhere, arp.Claim{Interface: link, Addr: a}):
 			out = append(out, differs(name, "no host on %s has it now", link))
@@ -166,15 +189,21 @@ func (n *network) compareVIPs(f *spec.File) (out []difference, same int) {
 	return out, same
 }
 
-// leftovers returns the routes and addresses that would stay on this host, and no longer fail over. Without VIPs in the specification,
-// another program manages the addresses.
+// leftovers returns the routes and addresses that no director would manage. They no longer fail over, and disappear with the program that
+// has added them. On the loopback interface, only the addresses of services count.
 func (n *network) leftovers(f *spec.File) (out []difference) {
-	for _, a := range n.addresses {
+	candidates := slices.DeleteFunc(slices.Clone(n.addresses), func(a address) bool { return !a.extra })
+	for _, a := range n.loopback {
+		if slices.ContainsFunc(f.Spec.Services, func(s spec.Service) bool { return s.Addr == a.Addr() }) {
+			candidates = append(candidates, a)
+		}
+	}
+	for _, a := range append(candidates, n.linkLocal...) {
 		isVIP := slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return v.Prefix.Addr() == a.Addr() })
-		isOwn := !a.extra || (f.Cluster != nil && f.Cluster.Address.Addr() == a.Addr())
-		if len(f.Spec.VIPs) > 0 && !isVIP && !isOwn {
-			out = append(out, differs("address/"+a.Addr().String(),
-				"%s has it in addition to its own, but it is not in vips, and would not move", a.link))
+		isOwn := f.Cluster != nil && f.Cluster.Address.Addr() == a.Addr()
+		if !isVIP && !isOwn {
+			out = append(out, differs("address/"+a.Addr().String(), "%s has it now, but it is not in vips, so no director would add or "+
+				"move it: add it there, unless another program keeps managing it", a.link))
 		}
 	}
 	return append(out, n.routes...)

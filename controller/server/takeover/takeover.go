@@ -31,6 +31,7 @@ func Try(ctx context.Context, f *spec.File, prober healthcheck.Prober) (*api.Tak
 	if err != nil {
 		return nil, err
 	}
+	f, ofScripts := omitKeepalivedScripts(f)
 	var group sync.WaitGroup
 	var ofTrackers []difference
 	group.Go(func() { ofTrackers = tryTrackers(ctx, f, network.heldGroups(f)) })
@@ -46,8 +47,9 @@ func Try(ctx context.Context, f *spec.File, prober healthcheck.Prober) (*api.Tak
 	out := &api.TakeoverTrial{Differences: []difference{}}
 	ofTable, servers := compareTables(&f.Spec, view, have, network.isStandby(f))
 	ofVIPs, vips := network.compareVIPs(f)
+	ofHooks := examineHooks(f)
 	out.Servers, out.VIPs = servers, vips
-	out.Differences = append(out.Differences, slices.Concat(ofTable, ofVIPs, network.leftovers(f), ofTrackers, examineHooks(f))...)
+	out.Differences = append(out.Differences, slices.Concat(ofTable, ofVIPs, network.leftovers(f), ofTrackers, ofHooks, ofScripts)...)
 	return out, nil
 }
 

@@ -2,11 +2,15 @@ package takeover
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/api/healthcheck/probe"
 	"github.com/drover-lb/drover/api/spec"
@@ -105,13 +109,79 @@ func TestAddresses(t *testing.T) {
 		for p := range strings.FieldsSeq("10.0.0.5/24 " + tc.here) {
 			n.addresses = append(n.addresses, address{netip.MustParsePrefix(p), "eth0", true})
 		}
-		keepExtra(n.addresses)
+		keepExtra(n.addresses, false)
 		for a := range strings.FieldsSeq(tc.elsewhere) {
 			n.elsewhere = append(n.elsewhere, arp.Claim{Interface: "eth0", Addr: netip.MustParseAddr(a)})
 		}
 		if got, _ := n.compareVIPs(f); names(append(got, n.leftovers(f)...)) != tc.want {
 			t.Errorf("%+v: got %+v and %+v", tc, got, n.leftovers(f))
 		}
+	}
+}
+
+func TestAddressesWithoutVIPs(t *testing.T) {
+	f := services(t, "real_servers: [10.0.0.1]")
+	ethernet, virtualMAC := net.Interface{}, net.Interface{HardwareAddr: net.HardwareAddr{0, 0, 0x5e, 0, 1, 51}}
+	for _, tc := range []struct {
+		link       net.Interface
+		flags      int
+		here, want string
+	}{
+		{ethernet, unix.IFA_F_PERMANENT, "10.0.0.5/24 10.0.0.100/24", "address/10.0.0.100"},
+		{ethernet, unix.IFA_F_PERMANENT, "192.0.2.10/24 fe80::5/64", ""},
+		{ethernet, unix.IFA_F_PERMANENT, "10.0.0.5/24 fd00::100/128", "address/fd00::100"},
+		{ethernet, unix.IFA_F_PERMANENT | unix.IFA_F_NODAD, "fd00::5/64 fe80::1/64", "address/fe80::1"},
+		{ethernet, 0, "10.0.0.5/32", ""},
+		{virtualMAC, unix.IFA_F_PERMANENT, "10.0.0.100/24", "address/10.0.0.100"},
+		{net.Interface{Flags: net.FlagPointToPoint}, unix.IFA_F_PERMANENT, "10.8.0.1/32", ""},
+		{net.Interface{Flags: net.FlagLoopback}, unix.IFA_F_PERMANENT, "127.0.0.1/8 10.255.0.5/32 192.0.2.10/32", "address/192.0.2.10"},
+	} {
+		var n network
+		n.addLink(&tc.link, addresses(t, tc.here, tc.flags))
+		if got := n.leftovers(f); names(got) != tc.want {
+			t.Errorf("%+v: got %+v", tc, got)
+		}
+	}
+}
+
+func TestVIPOnLoopback(t *testing.T) {
+	var n network
+	n.addLink(&net.Interface{Name: "lo", Flags: net.FlagLoopback}, addresses(t, "10.0.0.100/32 10.0.0.101/32", unix.IFA_F_PERMANENT))
+	f := parse(t, "director: {interface: eth0}\nvips: [{address: 10.0.0.100, interface: lo}, 10.0.0.101]\nservices: []\n")
+	if got, same := n.compareVIPs(f); names(got) != "vip/10.0.0.101" || same != 1 {
+		t.Errorf("got %+v, and %d unchanged", got, same)
+	}
+}
+
+func addresses(t *testing.T, prefixes string, flags int) (out []netlink.Addr) {
+	t.Helper()
+	for p := range strings.FieldsSeq(prefixes) {
+		network, err := netlink.ParseIPNet(p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(out, netlink.Addr{IPNet: network, Flags: flags})
+	}
+	return out
+}
+
+// Such scripts pass while keepalived runs, and then either fail or no longer cause a failover.
+func TestScriptsThatDependOnKeepalived(t *testing.T) {
+	script := filetest.Temp(t, "check", "pidof nginx || systemctl stop keepalived\n")
+	f := parse(t, fmt.Sprintf(pair, ", role_hooks: [{name: restart, user: USER, fault: [/bin/sh, "+script+"]}]")+"  trackers:\n"+
+		"    - {name: alive, user: USER, command: [/usr/bin/killall, '-0', keepalived]}\n"+
+		"    - {name: other, user: USER, command: [/etc/keepalived/check.sh, stop]}\n")
+	f.Spec.Services = services(t, "real_servers: [10.0.0.1], checks: [{type: script, user: USER, command: [/bin/sh, "+script+"]}, "+
+		"{type: tcp}]").Spec.Services
+	rest, got := omitKeepalivedScripts(f)
+	if names(got) != "check/web tracker/alive hook/restart" {
+		t.Errorf("got %+v", got)
+	}
+	if left := rest.Spec.Services[0].Checks; len(left) != 1 || left[0].Script.Command != "" {
+		t.Errorf("the checks %+v would run", left)
+	}
+	if left := rest.Cluster.Trackers; len(left) != 1 || left[0].Name != "other" {
+		t.Errorf("the trackers %+v would run", left)
 	}
 }
 
