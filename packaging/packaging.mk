@@ -39,7 +39,7 @@ packages: man
 # DEBIAN=trixie selects another release than the one of this host, and BEFORE=DIR the packages of an earlier version to upgrade from.
 packages-test soak-package-upgrade: newest
 	$(call need,mmdebstrap=mmdebstrap rpm=rpm pgrep=procps nsenter=util-linux bird=bird2 openssl=openssl lintian=lintian rpmlint=rpmlint)
-	$(call need,ip=iproute2)
+	$(call need,ip=iproute2 ipvsadm=ipvsadm)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags soak -timeout 60m
 
 # An OCI archive with all daemons for each of ARCHS. Like the packages, it is reproducible.

@@ -21,8 +21,13 @@ const sandboxProperties = "User,Group,SupplementaryGroups,UMask,CapabilityBoundi
 	"RestrictAddressFamilies,RestrictNamespaces,RestrictRealtime,RestrictSUIDSGID,LockPersonality,MemoryDenyWriteExecute," +
 	"SystemCallArchitectures,SystemCallFilter,SystemCallErrorNumber,IPAddressAllow,IPAddressDeny"
 
+// runUnit is a shell command that runs a transient unit on its own standard streams, and waits for it. The options --wait and --pipe of
+// systemd-run would need D-Bus, which minimal hosts lack.
+const runUnit = `exec systemd-run --quiet --collect --service-type=oneshot --property=StandardInput=file:/proc/$$/fd/0 ` +
+	`--property=StandardOutput=file:/proc/$$/fd/1 --property=StandardError=file:/proc/$$/fd/2 "$@"`
+
 // likeDirector returns a command that runs drover-director in the sandbox of its unit, with all drop-ins, and a phrase that states that.
-// On a host without that unit, the program runs directly.
+// On a host without that unit, the program runs directly. The standard streams of the command must be pipes, as systemd opens them again.
 func likeDirector(ctx context.Context, args ...string) (cmd *exec.Cmd, sandbox string, err error) {
 	const unit = "drover-director.service"
 	program, err := directorProgram()
@@ -36,8 +41,8 @@ func likeDirector(ctx context.Context, args ...string) (cmd *exec.Cmd, sandbox s
 	argv := append([]string{program}, args...)
 	sandbox = "without a sandbox, as this host has no " + unit
 	if settings != nil {
-		limit := fmt.Sprintf("--property=RuntimeMaxSec=%d", takeoverTimeout/time.Second) // it outlives a killed systemd-run
-		argv = slices.Concat([]string{"systemd-run", "--quiet", "--wait", "--pipe", "--collect", limit}, settings, []string{"--"}, argv)
+		limit := fmt.Sprintf("--property=TimeoutStartSec=%d", takeoverTimeout/time.Second) // it outlives a killed systemd-run
+		argv = slices.Concat([]string{"/bin/sh", "-c", runUnit, "sh", limit}, settings, []string{"--"}, argv)
 		sandbox = "in the sandbox of " + unit
 	}
 	cmd = exec.CommandContext(ctx, argv[0], argv[1:]...)

@@ -2,6 +2,8 @@ package commands
 
 import (
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,6 +22,20 @@ func TestTakeoverRejectsIncompleteInput(t *testing.T) {
 	} {
 		if status, _, errs := drover(t.Context(), "", strings.Fields("plan "+options)...); status != 2 || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit status %d: %s", options, status, errs)
+		}
+	}
+}
+
+// A new restriction of the unit must also apply to the scripts of a takeover. TestTakeoverInTheSandbox in packaging runs them.
+func TestTakeoverCopiesEachRestrictionOfTheUnit(t *testing.T) {
+	_, privileges, found := strings.Cut(filetest.Read(t, "../../packaging/drover-director.service"), "\n# Privileges.")
+	if !found {
+		t.Fatal("the unit has no section on privileges")
+	}
+	privileges, _, _ = strings.Cut(privileges, "[Install]")
+	for _, m := range regexp.MustCompile(`(?m)^(\w+)=`).FindAllStringSubmatch(privileges, -1) {
+		if !slices.Contains(strings.Split(sandboxProperties, ","), m[1]) {
+			t.Errorf("sandboxProperties lacks %s", m[1])
 		}
 	}
 }
