@@ -166,15 +166,17 @@ func (g *vipGroups) unblockReleased() {
 //
 // While the desired state is unknown, the setting stays unchanged, like the table. Clients may be served with the state that another
 // program has left, or this director before it lost its disk.
+//
+// Without VIPs, every director forwards: another program moves the addresses, regardless of the roles.
 func (g *vipGroups) backupOnly() {
 	if g.opts.Sync == nil || g.stopping || g.file.Unknown {
 		return
 	}
-	active := g.anyActive()
-	if !active {
+	forwards := g.anyActive() || len(g.groups) == 0
+	if !forwards {
 		g.opts.Health.SetPath(false)
 	}
-	if err := g.handover.BackupOnly(!active); active && err == nil {
+	if err := g.handover.BackupOnly(!forwards); forwards && err == nil {
 		g.opts.Health.SetPath(true)
 	}
 }
