@@ -87,6 +87,9 @@ func initCommand() *cli.Command {
 			network := readHostNetwork()
 			warning := network.chooseInterfaces(cluster)
 			network.addPrefixLengths(cluster)
+			if err := cluster.CheckPair(); err != nil {
+				return cli.Exit(fmt.Errorf("init: %w", err), 2) // the usage would hide the advice
+			}
 			if err := cluster.Validate(); err != nil {
 				return cmdline.UsageErrorf(c, "%v", err)
 			}
@@ -235,7 +238,8 @@ func explainHosts(w io.Writer, dir string, c *initfiles.Cluster, hosts []initfil
 		for _, d := range c.Directors {
 			_, _ = fmt.Fprintln(w, commandOn(d.Address, proveTakeover))
 		}
-		_, _ = fmt.Fprintln(w, "\nIf that succeeds, stop the program that manages the IPVS table now, on each director.")
+		_, _ = fmt.Fprintln(w, "\nIf that succeeds, stop the program that manages the IPVS table now, on each director.\n"+
+			"keepalived and ldirectord delete their services when they stop, so first run: systemctl kill --signal=KILL UNIT")
 	}
 	fmt.Fprintf(w, "\nThen apply the %s, and check their status:\n\n", what)
 	fmt.Fprintf(w, "%sdrover apply -f /etc/drover/site.yaml\n%sdrover status\n", first, first)

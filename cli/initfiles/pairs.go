@@ -24,8 +24,8 @@ func (c *Cluster) loneServices() (out []*spec.Service) {
 	return out
 }
 
-// checkPair returns an error if the only server of the whole site is one of its directors.
-func (c *Cluster) checkPair() error {
+// CheckPair returns an error if the only server of the whole site is one of its directors.
+func (c *Cluster) CheckPair() error {
 	lone := c.loneServices()
 	if len(lone) == 0 || len(c.Import.Servers()) != 1 || !c.hasDirector(lone[0].RealServers[0].Addr) {
 		return nil

@@ -157,7 +157,7 @@ func (c *Cluster) NeedsWitness() bool {
 
 // Validate returns an error if the cluster could not work.
 func (c *Cluster) Validate() error {
-	if err := cmp.Or(c.CheckConflicts(), c.checkPair(), c.checkWrites()); err != nil {
+	if err := cmp.Or(c.CheckConflicts(), c.CheckPair(), c.checkWrites()); err != nil {
 		return err
 	}
 	switch {
