@@ -47,10 +47,13 @@ func acceptIPVSCalls(t *testing.T) {
 	}
 }
 
-// dump runs keepalived as lb1 until it has printed its configuration. started is false if it rejects the file or crashes.
-func dump(t *testing.T, keepalived, dir string, options ...string) (lines []string, started bool) {
+const hangs = "keepalived hangs"
+
+// dump runs keepalived as lb1 until it has printed its configuration. started is false if it rejects the file or crashes. If it
+// takes longer than limit, the last line is hangs.
+func dump(t *testing.T, keepalived, dir string, limit time.Duration, options ...string) (lines []string, started bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	cmd := exec.CommandContext(ctx, keepalived, "--dump-conf", "-nlGR", "-i", "lb1", "-f", in("keepalived.conf"),
@@ -95,7 +98,7 @@ func dump(t *testing.T, keepalived, dir string, options ...string) (lines []stri
 		stopping = syscall.Kill(checker, syscall.SIGTERM) == nil // it only reacts after its last section
 	}
 	if ctx.Err() != nil {
-		t.Fatalf("keepalived hangs:\n%s", strings.Join(lines[max(len(lines)-20, 0):], "\n"))
+		lines = append(lines, hangs)
 	}
 	return lines, false
 }

@@ -50,8 +50,12 @@ func TestImportAgreesWithKeepalived(t *testing.T) {
 	for seed := *oracleSeed; seed < *oracleSeed+uint64(*oracleFiles) && counts["different"] < 10; seed++ {
 		dir, files := t.TempDir(), generate(seed)
 		writeFiles(t, dir, files)
-		lines, started := dump(t, keepalived, dir)
 		r, err := Read(filepath.Join(dir, "keepalived.conf"), Options{ID: "lb1", Installed: func() Version { return version }})
+		limit := time.Minute
+		if err != nil { // keepalived expands a definition that refers to itself forever
+			limit = 10 * time.Second
+		}
+		lines, started := dump(t, keepalived, dir, limit)
 		verdict, differences := compareWithDump(r, err, lines, started)
 		if len(differences) > 0 && hasNote(r, "without a {") && corruptsMemory(t, keepalived, dir) {
 			verdict, differences = "undefined in keepalived", nil
@@ -121,7 +125,7 @@ var (
 // whose lines could come between them.
 func corruptsMemory(t *testing.T, keepalived, dir string) bool {
 	t.Helper()
-	lines, _ := dump(t, keepalived, dir, "--check")
+	lines, _ := dump(t, keepalived, dir, time.Minute, "--check")
 	lines = slices.DeleteFunc(lines, mainProcessLine.MatchString)
 	return corrupts.MatchString(strings.Join(lines, "\n"))
 }
@@ -134,6 +138,12 @@ func hasNote(r *importer.Result, text string) bool {
 }
 
 func compareWithDump(r *importer.Result, err error, lines []string, started bool) (verdict string, differences []string) {
+	if slices.Contains(lines, hangs) {
+		if err != nil {
+			return "endless in keepalived, and refused", nil
+		}
+		return "different", lines[max(len(lines)-20, 0):]
+	}
 	// The import may run on another host, so drover-director --check reports interfaces that do not exist.
 	if slices.ContainsFunc(lines, unknownInterface.MatchString) {
 		return "unknown interface", nil
