@@ -30,7 +30,16 @@ func Read(path string, o Options) (*importer.Result, error) {
 	if err := r.file(path, importer.Place{}, 0); err != nil {
 		return nil, err
 	}
-	root, err := parse(r.out, d)
+	var seen map[string]bool
+	if r.mainDiffers {
+		main := newReader(o.ID, d)
+		main.asMain = true
+		if err := main.file(path, importer.Place{}, 0); err != nil {
+			return nil, err
+		}
+		seen = readAs(mainProcess, main.out, d, new(Node)).seen
+	}
+	root, err := parse(r.out, d, seen)
 	if err != nil {
 		return nil, err
 	}

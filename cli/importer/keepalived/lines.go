@@ -42,6 +42,9 @@ type reader struct {
 	id      string // of the host, for lines that begin with @
 	dialect dialect
 	out     []*statement
+	// The main process skips a comment within a definition, but passes an empty line on to the others, which ends the definition. asMain
+	// selects its reading, and mainDiffers is set if the other reading has met such a line.
+	asMain, mainDiffers bool
 
 	params   map[string]*parameter
 	defining *parameter    // the definition that the next line continues; may be nil
@@ -118,13 +121,35 @@ func foreignEncoding(content string) string {
 func (r *reader) fileLine(raw string, at importer.Place, depth int) error {
 	raw, _, _ = strings.Cut(raw, "\x00")
 	// The main process of keepalived passes the lines on without comments, and the others remove comments again.
-	once := decomment(strings.TrimRight(raw, "\r\n"))
+	raw = strings.TrimRight(raw, "\r\n")
+	once := decomment(raw)
+	if once == "" && raw != "" && r.defining != nil {
+		if r.asMain {
+			return nil
+		}
+		r.mainDiffers = true
+		r.note("", at, importer.NotTranslated, "it ends a definition, but keepalived's main process also takes the next line into "+
+			"that: remove the backslash before it")
+	}
 	line := decomment(once)
+	if line != once && isGlobal(once) {
+		line = once
+	}
 	if line != once {
 		r.note(line, at, importer.Approximated,
 			"keepalived takes # and ! as the start of a comment despite the backslash: use double quotes")
 	}
 	return r.line(line, at, depth)
+}
+
+// isGlobal reports whether a line has a keyword of global_defs, which only the main process reads.
+func isGlobal(line string) bool {
+	list, _ := words(line)
+	if len(list) == 0 {
+		return false
+	}
+	_, known := globalLevel[list[0]]
+	return known
 }
 
 // line handles one line without its comment: conditions, definitions, sequences and parameters, in keepalived's order.

@@ -48,25 +48,31 @@ type ending struct {
 	at       importer.Place
 }
 
-// parse returns a node whose block has the directives of the top level.
-func parse(statements []*statement, d dialect) (*Node, error) {
+// parse returns a node whose block has the directives of the top level. seen has the keywords that the main process finds there; if it is
+// nil, they follow from the statements.
+func parse(statements []*statement, d dialect, seen map[string]bool) (*Node, error) {
 	root := new(Node)
-	var seen map[string]bool
 	for _, process := range []process{mainProcess, vrrpProcess, checkerProcess} {
 		if process != mainProcess && !starts(process, seen, statements) {
 			continue
 		}
-		p := &parser{statements: statements, dialect: d, process: process, root: root, seen: map[string]bool{}, names: map[[2]string]bool{}}
-		p.block(root, topLevel, 0)
+		p := readAs(process, statements, d, root)
 		if p.err != nil {
 			return nil, p.err
 		}
-		if process == mainProcess {
+		if seen == nil {
 			seen = p.seen
 		}
 	}
 	slices.SortFunc(root.Block, func(a, b *Node) int { return a.order - b.order })
 	return root, nil
+}
+
+// readAs adds the blocks that a process reads to root.
+func readAs(process process, statements []*statement, d dialect, root *Node) *parser {
+	p := &parser{statements: statements, dialect: d, process: process, root: root, seen: map[string]bool{}, names: map[[2]string]bool{}}
+	p.block(root, topLevel, 0)
+	return p
 }
 
 // starts reports whether the main process starts another one, which it does if it has seen a block for it. If the file has no such block

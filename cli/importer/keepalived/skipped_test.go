@@ -73,6 +73,12 @@ func TestWhatKeepalivedSkipsHasATrueNote(t *testing.T) {
 		"after a brace":   {validInstance(1, "virtual_ipaddress { ~SEQ(N, 2, 3) 10.0.0.${N}\n} @lb1 priority 9"), "vip1 vip2 vip3", ""},
 		"long comment":    {validService(server11 + "#" + strings.Repeat(" ", maxLine) + server12), "11*1 12*1", "as another line"},
 
+		"comment in a definition": {validService("$S= \\\n# old\n" + server12 + server11), "12*1 11*1", "5: the line: it ends a definition"},
+		"comment hides a block": {"$S= \\\n# old\n" + validInstance(1, "") + validService(server11), "11*1",
+			"main process also takes the next line"},
+		"empty line in a definition": {validService("$S= \\\n\n" + server12 + server11), "12*1 11*1", ""},
+		"escaped # in global_defs":   {"global_defs {\nrouter_id lb\\#1\n}\n" + validService(server11), "11*1", ""},
+
 		"priority of a peer": {validInstance(1, "@lb1 priority 150\n@lb2 priority 90"), "vip1", ""},
 		"host is not named": {validInstance(1, "@lb2 priority 90"), "vip1",
 			`no line names this one, "lb1": select the host of the file with --config-id`},
