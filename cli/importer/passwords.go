@@ -2,6 +2,7 @@ package importer
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/drover-lb/drover/internal/conf/secrets"
 )
@@ -27,6 +28,9 @@ const arguments = `(?:[ \x00]+(?:"[^"]*"|'[^']*'|[^\s\x00;|&])+)*?[ \x00]*?`
 
 // HidePasswords returns a command line for a comment, with PASSWORD instead of the passwords that it recognizes.
 func HidePasswords(command string) string {
+	if !strings.ContainsAny(command, "=-:") { // each pattern needs one of these, and most lines of a large file have none
+		return command
+	}
 	for _, e := range passwords {
 		command = e.ReplaceAllString(command, "${1}PASSWORD${2}")
 	}
