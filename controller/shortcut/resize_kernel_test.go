@@ -32,11 +32,12 @@ func (h *host) sampledFlows(p packet) []packet {
 	}
 	word := func(b []byte) uint64 { return uint64(binary.NativeEndian.Uint32(b)) }
 	fixed := t.factors[0]*uint64(f.kind()) + t.factors[1]*word(p.frame(0)[f.transport():]) + t.factors[3]*word(p.to.Addr().AsSlice())
-	flows := make([]packet, sampledSlots)
-	for n, found := uint32(20<<24), 0; found < sampledSlots; n++ {
+	flows := make([]packet, t.slots.sampled())
+	for n, found := uint32(20<<24), 0; found < len(flows); n++ {
 		var client [4]byte
 		binary.BigEndian.PutUint32(client[:], n)
-		if index := (fixed + t.factors[2]*word(client[:])) >> (64 - t.slots.bits); index < sampledSlots && !flows[index].to.IsValid() {
+		index := (fixed + t.factors[2]*word(client[:])) >> (64 - t.slots.bits)
+		if index < uint64(len(flows)) && !flows[index].to.IsValid() {
 			p.from = netip.AddrPortFrom(netip.AddrFrom4(client), p.from.Port())
 			flows[index] = p
 			found++
@@ -95,6 +96,9 @@ func TestTableFollowsTheFlows(t *testing.T) {
 	h.crowd()
 	if bits := h.fit(); bits != minSlotBits+resizeBits || h.fit() != bits {
 		t.Fatalf("%d bits for a crowded table", bits)
+	}
+	if n := h.runner.tables.slots.sampled(); n != 1024 {
+		t.Errorf("the sample of the larger table has %d slots", n)
 	}
 	h.compare(p, h.warm(p))
 	h.wantReleased(small)

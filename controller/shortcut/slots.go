@@ -13,8 +13,9 @@ const (
 	// A table has 1<<bits slots, from 8 MiB to 512 MiB. With 10,000 busy flows, 4 % find their slot in the smallest one in use.
 	minSlotBits, maxSlotBits = 17, 23
 	slotSize                 = int64(unsafe.Sizeof(slot{}))
-	// sampledSlots is the number of slots that this process reads. Flows hash evenly, so the first ones represent all.
-	sampledSlots = 256
+	// This process reads one of slotsPerSample slots. Flows hash evenly, so the first ones represent all. With long flows, the error of a
+	// sample lasts as long as they do.
+	slotsPerSample = 512
 )
 
 // slotTable is the map of slots.
@@ -31,7 +32,7 @@ func newSlotTable(bits int) (*slotTable, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a table of %d MiB: %w", slotSize<<bits>>20, err)
 	}
-	sample, err := unix.Mmap(m.FD(), 0, int(sampledSlots*slotSize), unix.PROT_READ, unix.MAP_SHARED)
+	sample, err := unix.Mmap(m.FD(), 0, int(slotSize<<bits/slotsPerSample), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		_ = m.Close()
 		return nil, fmt.Errorf("failed to map a BPF array into memory: %w", err)
@@ -42,14 +43,17 @@ func newSlotTable(bits int) (*slotTable, error) {
 // load estimates the share of slots that were completed within [Life] before now, on CLOCK_BOOTTIME. Packets that IPVS does not forward,
 // and SYNs, complete none.
 func (t *slotTable) load(now time.Duration) float64 {
-	slots, valid := (*[sampledSlots]slot)(unsafe.Pointer(&t.sample[0])), 0
+	slots, valid := unsafe.Slice((*slot)(unsafe.Pointer(&t.sample[0])), t.sampled()), 0
 	for i := range slots {
 		if slots[i].server != 0 && now < time.Duration(slots[i].claimed)+Life {
 			valid++
 		}
 	}
-	return float64(valid) / sampledSlots
+	return float64(valid) / float64(len(slots))
 }
+
+// sampled returns the number of slots in the sample.
+func (t *slotTable) sampled() int { return len(t.sample) / int(slotSize) }
 
 // close releases the map. Attached programs keep it.
 func (t *slotTable) close() {
