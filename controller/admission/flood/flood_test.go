@@ -181,6 +181,23 @@ func TestServedClientsCannotExhaustTheMemory(t *testing.T) {
 	})
 }
 
+// During a long flood, other programs and the kernel's caches grow. Refusing the few served clients would not win that memory back.
+func TestServedClientsOutlastTheGrowthOfOtherPrograms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := start(t, new(clustertest.Network), "d1", &host{total: 384 * mib, programs: 100 * mib, active: true})
+		flood := traffic{50, 100_000, time.Hour}
+		play(flood, 20*time.Second, d)
+		d.locked(func() { d.programs += 30 * mib })
+		if r := play(flood, 20*time.Second, d); r.refusedServed > 0 || r.refusedOthers == 0 {
+			t.Errorf("a few served clients: got %+v", r)
+		}
+		before := d.memory().Available
+		if r := play(traffic{10_000, 0, time.Hour}, 10*time.Second, d); r.refusedServed == 0 || before-r.leastFree > 4*mib {
+			t.Errorf("a flood from served clients: got %+v, and %d bytes were available", r, before)
+		}
+	})
+}
+
 func TestOrdinarySitesAreNotLimited(t *testing.T) {
 	for name, x := range map[string]struct {
 		programs int64

@@ -21,6 +21,8 @@ const (
 	warmUp = 2 * time.Second
 	// calmAfter is how long a state outlasts its condition, so that the waves in which entries expire do not end it.
 	calmAfter = 15 * time.Second
+	// Served clients can always add 1/assuredShare of their margin to the table, even if other programs have taken that margin.
+	assuredShare = 8
 )
 
 // pressure follows the growth of the table. It is a pure state machine.
@@ -29,6 +31,7 @@ type pressure struct {
 	peak           float64       // the highest rate since the filter was last unneeded
 	surgeSince     time.Time     // zero without a surge
 	observed       time.Duration // since this director gets clients
+	least          int64         // the fewest entries since new flows are limited; 0 without a limit
 
 	// The last times at which the condition of each state held.
 	surged, near, alarming, refusing time.Time
@@ -73,17 +76,15 @@ func (p *pressure) evaluate(entries int64, c Capacity, now time.Time) admission.
 	if surging || entries+growth(2*maxInterval) >= c.Others*2/3 {
 		p.near = now
 	}
-	limit := admission.AdmitAll
-	switch {
-	case entries >= c.Served:
-		limit = admission.AdmitNone
-	case entries+min(growth(minInterval), c.Others/8) >= c.Others:
-		limit = admission.AdmitServed
+	if entries+min(growth(minInterval), c.Others/8) < c.Others {
+		p.least = 0
+		return admission.AdmitAll
 	}
-	if limit != admission.AdmitAll {
-		p.refusing = now
+	p.refusing, p.least = now, min(cmp.Or(p.least, entries), entries)
+	if entries >= max(c.Served, p.least+(c.Served-c.Others)/assuredShare) {
+		return admission.AdmitNone
 	}
-	return limit
+	return admission.AdmitServed
 }
 
 // armed reports whether the filter must be ready.
