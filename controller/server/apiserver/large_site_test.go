@@ -25,14 +25,14 @@ func largeSite(servers int) string {
 		"  - {name: web, address: 192.0.2.10, port: 80, real_servers: [" + strings.Join(list, ", ") + "]}\n"
 }
 
-// runLargeSite returns a standalone director, once its kernel has all real servers.
+// runLargeSite returns a standalone director, once it serves its VIP with all real servers.
 func runLargeSite(t *testing.T, servers int) (*apiserver.Server, *kerneltest.Kernel) {
 	t.Helper()
 	k := kerneltest.New("lo", "eth0")
 	d := apiserver.RunningOn(t, t.TempDir(), "director: {socket: \"\"}\n"+largeSite(servers), k)
 	polltest.Until(t, "all real servers are in", func() bool {
 		v, _ := d.View.Verdict(t.Context())
-		return strings.Contains(v.Counts, fmt.Sprintf(" %d of %[1]d real servers", servers))
+		return v.Counts == fmt.Sprintf("1 of 1 VIP served, 1 of 1 service in, %d of %[1]d real servers in", servers)
 	})
 	return d, k
 }
