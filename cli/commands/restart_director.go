@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/api"
 	"github.com/drover-lb/drover/cli/connect"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/cmdline"
 	"github.com/drover-lb/drover/internal/conf/clusterconf"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -122,8 +124,8 @@ func restartHandover(group, to string) gossip.Handover {
 	return gossip.Handover{Group: group, To: to, Why: "drover restart", By: connect.User()}
 }
 
-// handOver transfers the groups for which this host's director is active to directors that are ready for them, and reports a failure. It
-// returns the last state of the cluster; nil if the director is standalone or does not respond.
+// handOver transfers the groups for which this host's director is active to directors that are ready for them, and reports why it keeps
+// any. It returns the last state of the cluster; nil if the director is standalone or does not respond.
 func handOver(c *cli.Context) (last *api.Cluster) {
 	err := connect.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 		expired := time.After(successorWait)
@@ -148,10 +150,8 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 					refused[group][next] = fmt.Errorf("%s: %w", next, err)
 				}
 				continue
-			case !late && len(refused[group]) > 0:
-				return errors.Join(slices.Collect(maps.Values(refused[group]))...)
 			case !late:
-				return errors.New("no other director is alive")
+				return noteKept(c, st.Node, refused[group])
 			}
 			select {
 			case <-ctx.Done():
@@ -163,9 +163,27 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 		}
 	})
 	if err != nil {
-		fmt.Fprintf(c.App.ErrWriter, "drover: restart: no handover: %v\n", err)
+		fmt.Fprintf(c.App.ErrWriter, "warning: the director restarts without a handover: %v\n", err)
 	}
 	return last
+}
+
+// noteKept prints why no standby takes over from a director, which is normal for the address of a database primary, or during maintenance.
+// If a request has failed without a refusal, it returns the reasons as an error instead.
+func noteKept(c *cli.Context, director string, refused map[string]error) error {
+	var reasons []string
+	failed := false
+	for _, name := range slices.Sorted(maps.Keys(refused)) {
+		reasons = append(reasons, refused[name].Error())
+		refusal, ok := errors.AsType[*admin.Error](refused[name])
+		failed = failed || !ok || refusal.Outcome == admin.Unknown
+	}
+	why := cmp.Or(strings.Join(reasons, "; "), "no other director is alive")
+	if failed {
+		return errors.New(why)
+	}
+	_, err := fmt.Fprintf(textWriter(c), "%s restarts in place, because no standby can take over (%s)\n", director, why)
+	return err
 }
 
 // nextHandover returns the first held group that has a successor, or otherwise the last one. It adds the standbys with worse trackers to
@@ -176,7 +194,7 @@ func nextHandover(st *api.Cluster, refused map[string]map[string]error) (group, 
 			refused[g.Name] = make(map[string]error)
 		}
 		for _, name := range worseStandbys(st, g) {
-			refused[g.Name][name] = errors.New(failingTrackers(st, g.Name, name))
+			refused[g.Name][name] = &admin.Error{Text: failingTrackers(st, g.Name, name)}
 		}
 		next, synchronising := successor(st, g.Successors, refused[g.Name])
 		if next != "" {

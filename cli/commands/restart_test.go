@@ -119,7 +119,8 @@ func TestRestartAsksTheNext(t *testing.T) {
 		defer s.Close()
 		status, out, errs := drover(t.Context(), "", "restart", "--director", s.URL, "director")
 		if others == "d2" {
-			if status != 0 || !strings.Contains(errs, "no handover: d2: ") || !strings.Contains(errs, "it is in maintenance") || !strings.Contains(filetest.Read(t, log), "KILL") {
+			noted := errs == "" && out == inPlace+"(d2: it is in maintenance)\n"+restartedOutput
+			if status != 0 || !noted || !strings.Contains(filetest.Read(t, log), "KILL") {
 				t.Errorf("%d, %q, %q, %q", status, out, errs, filetest.Read(t, log))
 			}
 		} else if status != 0 || errs != "" || out != "default: d3 is active\n"+restartedOutput || strings.Contains(filetest.Read(t, log), "KILL") {
@@ -152,7 +153,28 @@ func TestRestartWithoutSuccessor(t *testing.T) {
 	}
 	d = newDirector(t, 200, `{"node":"d1","groups":[{"name":"default","active":"d1"}],"members":[{"name":"d1","role":"director","state":"alive"}]}`)
 	status, out, errs = drover(t.Context(), "", "restart", "--director", d.url, "director")
-	if status != 0 || out != restartedOutput || errs != "drover: restart: no handover: no other director is alive\n" {
+	if status != 0 || out != inPlace+"(no other director is alive)\n"+restartedOutput || errs != "" {
+		t.Errorf("%d, %q, %q", status, out, errs)
+	}
+}
+
+const inPlace = "d1 restarts in place, because no standby can take over "
+
+// A handover whose outcome is unknown is not an ordinary refusal.
+func TestRestartWarnsOfAFailedHandover(t *testing.T) {
+	units(t, "drover-director")
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "handover") {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = io.WriteString(w, `{"error":"not done after 5s","outcome":"unknown"}`)
+			return
+		}
+		_, _ = io.WriteString(w, `{"node":"d1","groups":[{"name":"default","active":"d1"}],
+			"members":[{"name":"d2","role":"director","state":"alive"}]}`)
+	}))
+	defer s.Close()
+	status, out, errs := drover(t.Context(), "", "restart", "--director", s.URL, "director")
+	if status != 0 || out != restartedOutput || errs != "warning: the director restarts without a handover: d2: not done after 5s\n" {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
 }
@@ -169,7 +191,7 @@ func TestRestartWithIncompleteSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	status, _, errs := drover(t.Context(), "", "restart", "--director", newDirector(t, 200, string(cluster)).url, "director")
-	if status != 0 || errs != "drover: restart: no handover: no other director has the complete connection table yet\n" {
+	if status != 0 || errs != "warning: the director restarts without a handover: no other director has the complete connection table yet\n" {
 		t.Errorf("%d, %q", status, errs)
 	}
 }
