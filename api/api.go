@@ -186,6 +186,14 @@ type Member struct {
 	Routing *gossip.Routing `json:"routing,omitempty"`
 }
 
+// RoleName returns the role as operators know it. In Role, a distributor is a witness.
+func (m *Member) RoleName() string {
+	if m.Distributor != nil {
+		return "distributor"
+	}
+	return m.Role
+}
+
 // Maintenance excludes a director from the election, or includes it again.
 type Maintenance struct {
 	On      bool `json:"on" doc:"Exclude the director from the election; false includes it again."`

@@ -179,7 +179,11 @@ func (n *Node) memberSeen(p *memberlist.Node, state State) {
 	}
 	n.mu.Unlock()
 	if news {
-		n.log.Info("member", "name", m.Name, "state", m.State.String(), "address", m.Address, "role", m.Role.String())
+		role := m.Role.String()
+		if n.opt.RoleName != nil {
+			role = n.opt.RoleName(&m)
+		}
+		n.log.Info("member", "name", m.Name, "state", m.State.String(), "address", m.Address, "role", role)
 	}
 	n.onMembers.notify()
 }

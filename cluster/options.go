@@ -130,6 +130,9 @@ type Options struct {
 	// Transport, if not nil, replaces the sockets. Package clustertest implements one in memory.
 	Transport memberlist.Transport
 
+	// RoleName returns the role of a member for the log; nil uses [Role.String].
+	RoleName func(*Member) string
+
 	// Ignore, if not nil, selects members that this node ignores. Simulations use it to run a large cluster on one host, which would
 	// otherwise need the CPUs of many hosts.
 	Ignore func(name string) bool

@@ -232,6 +232,16 @@ func TestStatusAndMembers(t *testing.T) {
 	}
 }
 
+func TestMembersNamesDistributors(t *testing.T) {
+	d := newDirector(t, 200, `{"members":[{"name":"p1","role":"witness","state":"alive","distributor":{}}]}`)
+	if _, out, errs := drover(t.Context(), "", "members", "--director", d.url); !strings.Contains(out, "p1    distributor") {
+		t.Errorf("%q, %q", out, errs)
+	}
+	if _, out, errs := drover(t.Context(), "", "members", "-o=json", "--director", d.url); !strings.Contains(out, `"witness"`) {
+		t.Errorf("the role in JSON has changed: %q, %q", out, errs)
+	}
+}
+
 // All events are printed exactly once, and an interruption is not an error.
 func TestEventsWatch(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())

@@ -277,7 +277,7 @@ func confirmNodes(ctx context.Context, c *cli.Context, d *api.Client, typed bool
 	for _, m := range cluster.Members {
 		if m.State == "alive" {
 			names = append(names, m.Name)
-			fmt.Fprintf(t, "%s\t%s\t%s\n", m.Name, m.Address, m.Role)
+			fmt.Fprintf(t, "%s\t%s\t%s\n", m.Name, m.Address, m.RoleName())
 		}
 	}
 	if err := t.Flush(); err != nil {

@@ -45,7 +45,8 @@ func membersAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		if m.Voter {
 			voter = "yes"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Role, m.Address, m.State, output.Ago(time.Since(m.Since)), voter, cmp.Or(m.Version, "-"))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.RoleName(), m.Address, m.State, output.Ago(time.Since(m.Since)), voter,
+			cmp.Or(m.Version, "-"))
 	}
 	return t.Flush()
 }

@@ -21,6 +21,13 @@ func NewNode(o *clusterconf.Options, role cluster.Role, log *slog.Logger, reg pr
 	return cluster.New(Options(o, role, log, reg))
 }
 
+// DistributorOptions configures the cluster node of a distributor, which is a witness without a vote.
+func DistributorOptions(o *clusterconf.Options, log *slog.Logger, reg prometheus.Registerer) cluster.Options {
+	out := Options(o, cluster.Witness, log, reg)
+	out.Meta[0] |= isDistributor
+	return out
+}
+
 // Options configures the cluster node of a daemon.
 func Options(o *clusterconf.Options, role cluster.Role, log *slog.Logger, reg prometheus.Registerer) cluster.Options {
 	seeds := make([]string, 0, len(o.Voters)+len(o.Join))
@@ -49,6 +56,7 @@ func Options(o *clusterconf.Options, role cluster.Role, log *slog.Logger, reg pr
 		Meta:     []byte{memberLifeCycle},
 		Log:      log.With("component", "gossip"),
 		Registry: reg,
+		RoleName: roleName,
 	}
 	if o.Standalone {
 		out.Insecure, out.Transport = true, cluster.Isolated()

@@ -48,9 +48,8 @@ type member struct {
 	contact   time.Time // when a record of another node was first seen
 }
 
-// newMember returns a member. Its role is a witness without a vote.
 func newMember(o *clusterconf.Options, log *slog.Logger) (*member, error) {
-	node, err := gossip.NewNode(o, cluster.Witness, log, prometheus.NewRegistry())
+	node, err := cluster.New(gossip.DistributorOptions(o, log, prometheus.NewRegistry()))
 	if err != nil {
 		return nil, err
 	}
