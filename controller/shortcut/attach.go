@@ -29,7 +29,7 @@ type filters struct {
 type programs struct{ arriving, leaving *tcfilter.Program }
 
 func newPrograms(t *tables) programs {
-	return programs{tcfilter.NewProgram(t.ingress), tcfilter.NewProgram(t.egress)}
+	return programs{tcfilter.NewPrivilegedProgram(t.ingress), tcfilter.NewPrivilegedProgram(t.egress)}
 }
 
 func newFilters(h *tcfilter.Host, t *tables) *filters {

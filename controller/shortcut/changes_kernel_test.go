@@ -353,7 +353,8 @@ func TestWithoutCapabilities(t *testing.T) {
 	polltest.Until(t, "a status", func() bool { return status() != nil })
 	p := flowTo(vip4, 80, 1)
 	h.send(p.withFlags(tcpSYN))
-	if got := strings.Join(status().Obstacles, "; "); !strings.Contains(got, "CAP_PERFMON") || h.send(p).server() == 0 {
+	const want = "the daemon lacks the capability CAP_PERFMON; add it to its unit or container"
+	if got := strings.Join(status().Obstacles, "; "); got != want || h.send(p).server() == 0 {
 		t.Errorf("obstacles: %s; or the packet is lost", got)
 	}
 }

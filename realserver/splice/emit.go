@@ -67,7 +67,7 @@ type emitter struct {
 
 // newProgram returns a filter that continues with tcp for segments, and with icmp for errors that quote one. icmp is nil for egress.
 func newProgram(t *table, tcp, icmp func(*emitter)) *tcfilter.Program {
-	return tcfilter.NewProgram(func(w *tcfilter.Writer) asm.Instructions {
+	return tcfilter.NewPrivilegedProgram(func(w *tcfilter.Writer) asm.Instructions {
 		w.Parse(tcfilter.Parts{Transport: tcpSize, IP: func(f *tcfilter.Family) {
 			e := &emitter{w, f, t.flows.FD(), t.links.FD()}
 			untagged, other := w.NewLabel(), miss

@@ -16,11 +16,23 @@ type Program struct {
 	version string // suffix of the filter's name; the filter is replaced when it changes
 	entries []Entry
 	code    func(w *Writer, table int) asm.Instructions
+
+	needsPerfmon bool
 }
+
+// ErrNeedsPerfmon replaces the verifier's text, which does not mention the capability.
+var ErrNeedsPerfmon = errors.New("the daemon lacks the capability CAP_PERFMON; add it to its unit or container")
 
 // NewProgram returns a program whose maps belong to the caller. code must call [Writer.Parse] for packets other than IP.
 func NewProgram(code func(*Writer) asm.Instructions) *Program {
 	return &Program{code: func(w *Writer, _ int) asm.Instructions { return code(w) }}
+}
+
+// NewPrivilegedProgram is like [NewProgram], for code that the verifier may only accept with CAP_PERFMON.
+func NewPrivilegedProgram(code func(*Writer) asm.Instructions) *Program {
+	p := NewProgram(code)
+	p.needsPerfmon = true
+	return p
 }
 
 // Trial returns a short program that passes all packets and calls the helpers. It shows whether the kernel supports filters with them.
@@ -89,6 +101,9 @@ func (in *Instance) load(p *Program, name string, ethernet bool) (err error) {
 			break
 		}
 	}
+	if p.needsPerfmon && isVerifierError(err) && !hasPerfmon() {
+		return ErrNeedsPerfmon
+	}
 	if err != nil {
 		return err
 	}
@@ -104,6 +119,22 @@ func newProgram(name string, code asm.Instructions) (*ebpf.Program, error) {
 	return ebpf.NewProgram(&ebpf.ProgramSpec{Name: name, Type: ebpf.SchedCLS, License: "Apache-2.0", Instructions: code})
 }
 
+// isVerifierError reports whether the verifier has examined a program, and rejected it.
+func isVerifierError(err error) bool {
+	rejected, ok := errors.AsType[*ebpf.VerifierError](err)
+	return ok && len(rejected.Log) > 0
+}
+
+// hasPerfmon reports whether this thread has CAP_PERFMON, or CAP_SYS_ADMIN, which includes it; true if that is unknown.
+func hasPerfmon() bool {
+	var sets [2]unix.CapUserData
+	if unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]) != nil {
+		return true
+	}
+	effective := uint64(sets[1].Effective)<<32 | uint64(sets[0].Effective)
+	return effective&(1<<unix.CAP_PERFMON|1<<unix.CAP_SYS_ADMIN) != 0
+}
+
 // Close closes the file descriptors. An attached instance keeps running.
 func (in *Instance) Close() {
 	_ = in.Program.Close()
@@ -115,6 +146,10 @@ func Explain(part string, err error) error {
 	switch {
 	case errors.Is(err, unix.EPERM): // the library's text would blame a memory limit
 		return fmt.Errorf("no permission for %s (needs CAP_BPF and CAP_NET_ADMIN, and before Linux 5.11 CAP_SYS_RESOURCE): %w", part, unix.EPERM)
+	case errors.Is(err, ErrNeedsPerfmon):
+		return err
+	case isVerifierError(err): // the kernel has the part
+		return fmt.Errorf("the kernel's verifier rejects a BPF program: %w", err)
 	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EOPNOTSUPP):
 		return fmt.Errorf("the kernel lacks %s: %w", part, err)
 	}
