@@ -6,7 +6,7 @@ const (
 	ReasonSlow        = "slow"        // in addition to ReasonPanic: the servers accept connections, but respond too late
 	ReasonSorry       = "sorry"       // the sorry server is active
 	ReasonUnproven    = "unproven"    // servers stay in service because a changed check has never passed
-	ReasonNoVIP       = "no_vip"      // the address of the service is neither a VIP nor on an interface of the reporting director
+	ReasonNoVIP       = "no_vip"      // the address of the service is neither a VIP nor on an interface of a live director
 	ReasonOtherVIP    = "other_vip"   // the address is not a VIP, but another program has added it to an interface
 	ReasonUnreachable = "unreachable" // the network keeps clients from the service or server, although checks may pass
 	ReasonImpaired    = "impaired"    // the network has a problem that does not affect clients yet

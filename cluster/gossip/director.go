@@ -59,6 +59,8 @@ type Director struct {
 	Tunnels *Tunnels `json:"tunnels,omitempty"`
 	// Activations has the beginning of each group in Active.
 	Activations map[string]Activation `json:"activations,omitempty"`
+	// UnmanagedVIPs has the addresses of services that are not VIPs of the specification, and that another program has added to its host.
+	UnmanagedVIPs []netip.Addr `json:"unmanaged_vips,omitempty"`
 }
 
 // Activation is when a director became active for a group, on its own clock.

@@ -137,6 +137,9 @@ func (d Director) Fit() *Director {
 			d.Routing.summarizeDemoted()
 		}
 	}
+	for len(d.UnmanagedVIPs) > 0 && Size(d) > cluster.MaxValue {
+		d.UnmanagedVIPs = d.UnmanagedVIPs[:len(d.UnmanagedVIPs)*3/4]
+	}
 	for len(d.Unchecked) > 0 && Size(d) > cluster.MaxValue {
 		d.Unchecked = shortened(d.Unchecked)
 	}

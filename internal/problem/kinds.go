@@ -10,7 +10,7 @@ var (
 		Manual: "two directors report that they are active for a group. Until then, the code is `handover`"})
 	ServiceDown = define(Kind{Code: "service_down", Severity: Critical, Noun: "service", Phrase: "out",
 		Manual: "no real server is up, all answer too late, the sorry server is active, or the address is neither a VIP nor on an " +
-			"interface of this director. On a real server: that server is down"})
+			"interface of a live director. On a real server: that server is down"})
 	ServerUnreachable = define(Kind{Code: "server_unreachable", Severity: Critical, Noun: "real server", Phrase: "in service but unreachable",
 		Manual: "the clients of one real server fail while others serve; degraded while the scheduler avoids it. Or the agent of a pool " +
 			"member is unreachable, and the service has no checks"})

@@ -53,7 +53,7 @@ type view struct {
 	local *serviceCursor
 	// localOnly is set if tables has only this director's, which then replaces that of the active director.
 	localOnly bool
-	// hasAddress reports whether an address is on an interface of this host; nil if that is unknown.
+	// hasAddress reports whether an address is on an interface of a director; nil if that is unknown.
 	hasAddress func(netip.Addr) bool
 	// reasons return additional reasons for the state of a real server.
 	reasons []func(*spec.Service, *spec.RealServer) []api.Reason

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/api/drains"
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/verdict"
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/observe/clientwatch"
@@ -134,7 +135,7 @@ func (s *Reader) newView(ctx context.Context, list lister, peers PeerSet) (*view
 		loads: s.o.Health.Adapted(), paths: pathsOf(st)}
 	out := &api.Services{When: v.now}
 	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
-	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), peers == NoPeers, localAddresses()
+	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), peers == NoPeers, directorAddresses(s.director.Node)
 	v.active, err = s.activeDirectors(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -158,13 +159,19 @@ func (s *Reader) newView(ctx context.Context, list lister, peers PeerSet) (*view
 	return v, out, nil
 }
 
-// localAddresses returns a function that reports whether an address is on an interface of this host. It lists them on first use.
-func localAddresses() func(netip.Addr) bool {
-	list := sync.OnceValues(hostaddr.Set)
-	return func(a netip.Addr) bool {
-		local, _ := list() // after an error, no address counts as local
-		return local[a]
-	}
+// directorAddresses returns a function that reports whether the address of a service without a VIP is on an interface of this host or of
+// a live director. It lists the addresses on first use.
+func directorAddresses(node *cluster.Node) func(netip.Addr) bool {
+	list := sync.OnceValue(func() map[netip.Addr]bool {
+		present, _ := hostaddr.Set() // after an error, no address counts as local
+		for _, d := range gossip.DirectorRecord.Alive(node) {
+			for _, a := range d.UnmanagedVIPs {
+				present[a] = true
+			}
+		}
+		return present
+	})
+	return func(a netip.Addr) bool { return list()[a] }
 }
 
 // OwnerOf returns the source of a service in force; "" if it is in the specification, which has the addresses in written.
