@@ -15,7 +15,8 @@ import (
 
 // UsageErrorf returns an error for an invalid command line.
 func UsageErrorf(c *cli.Context, format string, args ...any) error {
-	return cli.Exit(fmt.Sprintf("%s: %s (usage: %s)", strings.TrimPrefix(c.Command.HelpName, "drover "), fmt.Sprintf(format, args...), c.Command.UsageText), 2)
+	command, usage := strings.TrimPrefix(c.Command.HelpName, "drover "), strings.ReplaceAll(c.Command.UsageText, "\n", ", or ")
+	return cli.Exit(fmt.Sprintf("%s: %s (usage: %s)", command, fmt.Sprintf(format, args...), usage), 2)
 }
 
 // UsageError reports an invalid option, and suggests a similar one.

@@ -18,3 +18,11 @@ func TestUsageLineOfRunningCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageErrorIsOneLine(t *testing.T) {
+	c := &cli.Context{Command: &cli.Command{HelpName: "drover ban", UsageText: "drover ban PREFIX\ndrover ban -f FILE"}}
+	const want = "ban: invalid (usage: drover ban PREFIX, or drover ban -f FILE)"
+	if got := UsageErrorf(c, "invalid").Error(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
