@@ -21,12 +21,12 @@ const pagerLimit = time.Minute
 // pagedSite is a site whose directors send their incidents to a real Alertmanager, with the script of the manual.
 type pagedSite struct {
 	*site
-	host *host // reads the alerts
-	url  string
+	host  *host // reads the alerts
+	pager *alertmanager
 }
 
 func pageAlertmanager(s *site) *pagedSite {
-	pager := startAlertmanager(s.cluster, "../../docs")
+	pager := startAlertmanager(s.cluster, "../../docs", defaultGroupInterval)
 	if pager == nil {
 		s.t.Fatal("the manual has no script for Alertmanager")
 	}
@@ -34,13 +34,13 @@ func pageAlertmanager(s *site) *pagedSite {
 		filetest.Write(s.t, h.path("alert.sh"), "test ! -e "+h.path("sink-fails")+" || exit 1\n"+pager.script)
 		s.addSinks(h, fmt.Sprintf("{name: pager, events: [incident], user: root, script: [/bin/sh, %s, %q]}", h.path("alert.sh"), pager.url))
 	}
-	return &pagedSite{site: s, host: s.backends[len(s.backends)-1], url: pager.url}
+	return &pagedSite{site: s, host: s.backends[len(s.backends)-1], pager: pager}
 }
 
 // firing returns the severity and the key of each alert, sorted.
 func (a *pagedSite) firing() (out []string, err error) {
 	var alerts []struct{ Labels map[string]string }
-	if err := json.Unmarshal([]byte(a.shell("curl -s "+a.url+"/api/v2/alerts || true", a.host)), &alerts); err != nil {
+	if err := json.Unmarshal([]byte(a.shell("curl -s "+a.pager.url+"/api/v2/alerts || true", a.host)), &alerts); err != nil {
 		return nil, err
 	}
 	for _, x := range alerts {
@@ -102,6 +102,9 @@ func TestAlertmanager(t *testing.T) {
 	filetest.Write(t, s.active.path("sink-fails"), "")
 	repairOthers = s.begin(func() { s.stopApps(others...) })
 	a.expect("the second outage, with a failing sink", outage, server)
+	if n := a.pager.criticalPages(); n != 2 {
+		t.Errorf("two outages with the same key have paged %d times", n)
+	}
 	s.must(os.Remove(s.active.path("sink-fails")))
 
 	s.stopDaemons(broken)

@@ -156,7 +156,7 @@ func (c *comparison) firstRound(t *testing.T, batch []*cell) (all []*finding) {
 		}
 		return nil
 	}
-	for _, sd := range []side{c.current, c.upgraded} {
+	for _, sd := range c.sidesOf(batch) {
 		current := c.run(t, batch, sd, 0)
 		if current == nil {
 			return nil
@@ -174,6 +174,18 @@ func (c *comparison) firstRound(t *testing.T, batch []*cell) (all []*finding) {
 		}
 	}
 	return all
+}
+
+// sidesOf returns the sides to compare with the previous one. Cells that need a whole site take most of the time, so they only get one.
+func (c *comparison) sidesOf(batch []*cell) []side {
+	switch x := batch[0]; {
+	case *allLengths || !x.needsWholeSite():
+		return []side{c.current, c.upgraded}
+	case x.upgraded:
+		return []side{c.upgraded}
+	default:
+		return []side{c.current}
+	}
 }
 
 // repeat adds a round to the findings, and reports whether all its runs have completed.
@@ -208,10 +220,11 @@ func (c *comparison) repeat(t *testing.T, open []*finding, round int) bool {
 
 // settle prints a finding if it needs no further round, and reports whether that is so.
 func (c *comparison) settle(t *testing.T, f *finding) bool {
-	verdict, value := f.Verdict(), regression.Median(f.Current)
+	change := regression.Change{Pair: c.pair, Cell: f.cell.String(), Upgraded: f.side == c.upgraded, Measure: f.Measure,
+		Previous: regression.Median(f.Previous), Current: regression.Median(f.Current)}
 	text := fmt.Sprintf("%s: %s %.3g -> %.3g (%s, rounds: %d)",
-		f.cell, f.Measure, regression.Median(f.Previous), value, f.side.name, len(f.Current))
-	switch tradeOff := c.tradeOffs.Accepting(c.pair, f.cell.String(), f.Measure, value); {
+		f.cell, f.Measure, change.Previous, change.Current, f.side.name, len(f.Current))
+	switch verdict, tradeOff := f.Verdict(), c.tradeOffs.Accepting(change); {
 	case verdict == regression.NoWorse:
 		if len(f.Current) > 1 {
 			fmt.Printf("not confirmed: %s: %.3g and %.3g\n", text, f.Previous, f.Current)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var allLengths = flag.Bool("all-lengths", false, "play every length of the faults that need a whole site, instead of those of the seed")
+var allLengths = flag.Bool("all-lengths", false, "play every length and side of the cells that need a whole site, instead of those of the seed")
 
 // forGood is the length of a fault that is never repaired.
 const forGood time.Duration = -1
@@ -27,12 +27,13 @@ const (
 
 // cell is an event on a site.
 type cell struct {
-	name    string
-	site    *comparedSite
-	servers int // in its pool
-	steps   []step
-	routine bool
-	worsens bool // its last step is a larger loss than the first, which remains
+	name     string
+	site     *comparedSite
+	servers  int // in its pool
+	steps    []step
+	routine  bool
+	worsens  bool // its last step is a larger loss than the first, which remains
+	upgraded bool // if it is only played on one side, the site has the previous files
 }
 
 // step is a disturbance of some servers, given by their index, or of the site.
@@ -108,11 +109,14 @@ const activeServer = 1
 // bystander returns the index of a server that is not on the active director.
 func (s *comparedSite) bystander() int { return 2 % s.poolSize() }
 
-// sweep returns all cells. The seed selects the sequences, and the lengths of the faults that need a whole site.
+// sweep returns all cells. The seed selects the sequences, and the lengths and sides of those that need a whole site.
 func sweep(seed uint64) (cells []*cell) {
 	for i, s := range comparedSites {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		cells = slices.Concat(cells, s.singleFaults(rng), s.routineCells(), s.sequences(rng), s.workDuringFaults(rng))
+	}
+	for i, x := range cells { // the lengths of a fault are adjacent, so each fault gets both sides
+		x.upgraded = (uint64(i)+seed)%2 == 1
 	}
 	return cells
 }

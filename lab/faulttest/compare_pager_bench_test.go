@@ -31,8 +31,13 @@ const (
 	// alertDeadline is how long after the beginning of an outage its alert may arrive.
 	alertDeadline = time.Minute
 
-	// alertmanagerConfig has short timers, and places for the labels of its groups and of its inhibit rule.
-	alertmanagerConfig = `route: {receiver: pager, group_by: %s, group_wait: 0s, group_interval: 5s}
+	// Alertmanager's default would delay the ends until after a comparison, which would then excuse any key that stays open.
+	defaultGroupInterval, shortGroupInterval = "5m", "5s"
+	// exampleLabels are those of Alertmanager's own example, for its groups and for its inhibit rule.
+	exampleLabels = "[alertname, cluster, service]"
+
+	// alertmanagerConfig has places for what a manual can set.
+	alertmanagerConfig = `route: {receiver: pager, group_by: %s, group_wait: 0s, group_interval: %s}
 inhibit_rules: [{source_matchers: [severity=critical], target_matchers: [severity=warning], equal: %s}]
 receivers: [{name: pager, webhook_configs: [{url: "http://127.0.0.1:9094/", send_resolved: true}]}]
 `
@@ -41,12 +46,12 @@ receivers: [{name: pager, webhook_configs: [{url: "http://127.0.0.1:9094/", send
 // manualScript matches the script for Alertmanager in a release's manual, and the sink in its comment.
 var manualScript = regexp.MustCompile("(?s)### Alertmanager\n.*?```sh\n(#!/bin/sh\n# notify: \\[([^\n]*)\\]\n.*?)```")
 
-// labelsOf returns the value that a manual gives a key of Alertmanager, or otherwise that of Alertmanager's own example.
-func labelsOf(manual []byte, key string) string {
-	if found := regexp.MustCompile(key + `: (\[.*\])`).FindSubmatch(manual); found != nil {
+// settingOf returns the list or duration that a manual gives a key of Alertmanager, or otherwise the fallback.
+func settingOf(manual []byte, key, fallback string) string {
+	if found := regexp.MustCompile(key + `: (\[.*\]|\d+[a-z]+)`).FindSubmatch(manual); found != nil {
 		return string(found[1])
 	}
-	return "[alertname, cluster, service]"
+	return fallback
 }
 
 // alertmanager is the real program, with a receiver that records when it would wake a person.
@@ -72,9 +77,9 @@ type alert struct {
 // stillFiring is the end of an alert that has not been resolved.
 const stillFiring = time.Duration(math.MaxInt64)
 
-// startAlertmanager runs it on the observer, for the script in monitoring.md in a directory. It returns nil if there is no such
-// script.
-func startAlertmanager(c *cluster, docs string) *alertmanager {
+// startAlertmanager runs it on the observer, for the script in monitoring.md in a directory. It returns nil without that script.
+// groupInterval applies unless the manual sets one.
+func startAlertmanager(c *cluster, docs, groupInterval string) *alertmanager {
 	manual, _ := os.ReadFile(filepath.Join(docs, "monitoring.md")) // early releases lack it
 	found := manualScript.FindSubmatch(manual)
 	if found == nil {
@@ -87,7 +92,8 @@ func startAlertmanager(c *cluster, docs string) *alertmanager {
 	a.sink["script"], a.sink["user"] = []string{dir + "/drover-alertmanager", a.url}, "root"
 
 	serveOnObserver(c, 9094, a)
-	a.config = fmt.Sprintf(alertmanagerConfig, labelsOf(manual, "group_by"), labelsOf(manual, "equal"))
+	a.config = fmt.Sprintf(alertmanagerConfig, settingOf(manual, "group_by", exampleLabels),
+		settingOf(manual, "group_interval", groupInterval), settingOf(manual, "equal", exampleLabels))
 	filetest.Write(c.t, dir+"/alertmanager.yml", a.config)
 	cmd := exec.Command("prometheus-alertmanager", "--config.file", dir+"/alertmanager.yml", "--storage.path", dir,
 		"--web.listen-address", ":9093", "--cluster.listen-address", "")
@@ -118,6 +124,18 @@ func (a *alertmanager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	case open >= 0 && n.Status == "resolved":
 		a.alerts[open].end = now
 	}
+}
+
+// criticalPages returns how often a person was woken for an outage.
+func (a *alertmanager) criticalPages() (n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, x := range a.alerts {
+		if x.critical {
+			n++
+		}
+	}
+	return n
 }
 
 // measure adds the alerts to the result of a workload, whose new clients have had these outages.

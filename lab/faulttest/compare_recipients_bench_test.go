@@ -75,6 +75,12 @@ func (r *recipients) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
+func (r *recipients) hasMessages() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.inboxes) > 0
+}
+
 // localInbox returns what the script of a director has got.
 func (r *recipients) localInbox(h *host) (in regression.Inbox) {
 	lines, _ := os.ReadFile(h.path("inbox")) // it is missing until the first message

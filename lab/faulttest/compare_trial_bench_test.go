@@ -62,7 +62,7 @@ func newTrialSite(t testing.TB, sd side, cells []*cell) *trialSite {
 }
 
 func (s *trialSite) startPager() {
-	s.pager = startAlertmanager(s.cluster, s.side.files)
+	s.pager = startAlertmanager(s.cluster, s.side.files, shortGroupInterval)
 	if s.pager == nil {
 		if !*mayOmit {
 			s.t.Fatalf("the manual in %s has no script for Alertmanager", s.side.files)
@@ -143,13 +143,15 @@ func (s *trialSite) play(seed uint64) *runResult {
 	return done
 }
 
-// repairAll ends the faults that have remained, and gives the recipients time to learn of that.
+// repairAll ends the faults that have remained, and gives the recipients time to learn of that, unless they never got a message.
 func (s *trialSite) repairAll(w *workload) {
 	s.log.logf("fault", "%s: all is repaired", w.name)
 	for _, repair := range w.repairs {
 		repair()
 	}
-	time.Sleep(pagerLimit)
+	if len(w.repairs) > 0 || s.recipients.hasMessages() {
+		time.Sleep(pagerLimit)
+	}
 }
 
 // beginEvent schedules the steps of a workload's cell, and the end of its clients.

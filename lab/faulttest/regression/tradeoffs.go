@@ -13,19 +13,30 @@ type Pair struct{ Previous, Current string }
 
 // TradeOff is a deliberate change for the worse.
 type TradeOff struct {
-	Line    int
-	Pair    Pair
-	Cells   *regexp.Regexp // matches whole names
-	Measure Measure
-	Worst   float64
-	Item    string // words of an item in the changelog's "Before you upgrade"
-	Reason  string
+	Line     int
+	Pair     Pair
+	Cells    *regexp.Regexp // matches whole names
+	OnlyNew  bool           // it does not apply to an upgraded site
+	Measure  Measure
+	Worst    float64
+	Relative bool   // Worst is added to the previous value
+	Item     string // words of an item in the changelog's "Before you upgrade"
+	Reason   string
+}
+
+// Change is a measure of a cell with two releases.
+type Change struct {
+	Pair              Pair
+	Cell              string
+	Upgraded          bool // the current release has the files of the previous one
+	Measure           Measure
+	Previous, Current float64
 }
 
 // TradeOffs is the content of a file.
 type TradeOffs []TradeOff
 
-// ParseTradeOffs reads lines of the form "PREVIOUS CURRENT; CELLS; MEASURE WORST; ITEM; REASON". Lines that begin with # are comments.
+// ParseTradeOffs reads lines of the form "PREVIOUS CURRENT; [new ]CELLS; MEASURE [+]WORST; ITEM; REASON". # begins a comment line.
 func ParseTradeOffs(name, text string) (TradeOffs, error) {
 	var list TradeOffs
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
@@ -64,6 +75,8 @@ func parseTradeOff(line string) (t TradeOff, err error) {
 	if err != nil {
 		return t, fmt.Errorf("the worst value (%q) must be a number, in seconds for a delay", limit[1])
 	}
+	t.Relative = strings.HasPrefix(limit[1], "+")
+	fields[1], t.OnlyNew = strings.CutPrefix(fields[1], "new ")
 	t.Cells, err = regexp.Compile("^(?:" + fields[1] + ")$")
 	if err != nil {
 		return t, fmt.Errorf("the cells must be a regular expression: %w", err)
@@ -71,16 +84,24 @@ func parseTradeOff(line string) (t TradeOff, err error) {
 	return t, nil
 }
 
-// Accepting returns a trade-off that allows a value in a cell, or nil.
-func (list TradeOffs) Accepting(pair Pair, cell string, m Measure, value float64) *TradeOff {
+// Accepting returns a trade-off that allows a change, or nil.
+func (list TradeOffs) Accepting(c Change) *TradeOff {
 	for i, t := range list {
-		isNamed := t.Measure == m || t.Measure == m.kind()
-		concerned := t.Pair == pair && isNamed && t.Cells.MatchString(cell)
-		if concerned && value <= t.Worst {
+		worst := t.Worst
+		if t.Relative {
+			worst += c.Previous
+		}
+		if t.concerns(c) && c.Current <= worst {
 			return &list[i]
 		}
 	}
 	return nil
+}
+
+func (t TradeOff) concerns(c Change) bool {
+	isNamed := t.Measure == c.Measure || t.Measure == c.Measure.kind()
+	hasSite := t.Cells.MatchString(c.Cell) && (!t.OnlyNew || !c.Upgraded)
+	return t.Pair == c.Pair && isNamed && hasSite
 }
 
 // CheckAnnounced returns an error unless "Before you upgrade" has the item, for one of the releases that such an upgrade installs or skips.

@@ -19,18 +19,31 @@ func parse(t *testing.T, text string) TradeOffs {
 }
 
 func TestAccepting(t *testing.T) {
-	list, pair := parse(t, example), Pair{"0.8.0", "0.9.0"}
-	if got := list.Accepting(pair, "host-b/4s@site", ErrorDelay, 15); got == nil || got.Line != 3 || got.Reason != "pauses survive; mostly" {
+	list, pair := parse(t, example+"0.8.0 0.9.0; new c@site; repeats +2; item; why"), Pair{"0.8.0", "0.9.0"}
+	if got := list[0]; got.Reason != "pauses survive; mostly" {
 		t.Errorf("got %+v", got)
 	}
-	for name, got := range map[string]*TradeOff{
-		"a later pair":    list.Accepting(Pair{"0.9.0", "0.10.0"}, "host-b/4s@site", ErrorDelay, 15),
-		"another cell":    list.Accepting(pair, "host-b/4s@site-2", ErrorDelay, 15),
-		"another measure": list.Accepting(pair, "host-b/4s@site", Broken, 1),
-		"a worse value":   list.Accepting(pair, "host-b/4s@site", ErrorDelay, 15.1),
+	repeats := Repeats.Of(Shared)
+	for name, c := range map[string]struct {
+		Change
+		line int
+	}{
+		"the worst value":      {Change{pair, "host-b/4s@site", false, ErrorDelay, 5, 15}, 3},
+		"an upgraded site":     {Change{pair, "host-b/4s@site", true, ErrorDelay, 5, 15}, 3},
+		"a later pair":         {Change{Pair{"0.9.0", "0.10.0"}, "host-b/4s@site", false, ErrorDelay, 5, 15}, 0},
+		"another cell":         {Change{pair, "host-b/4s@site-2", false, ErrorDelay, 5, 15}, 0},
+		"another measure":      {Change{pair, "host-b/4s@site", false, Broken, 0, 1}, 0},
+		"a worse value":        {Change{pair, "host-b/4s@site", false, ErrorDelay, 5, 15.1}, 0},
+		"the largest increase": {Change{pair, "c@site", false, repeats, 7, 9}, 4},
+		"a larger increase":    {Change{pair, "c@site", false, repeats, 7, 10}, 0},
+		"not a new site":       {Change{pair, "c@site", true, repeats, 7, 9}, 0},
 	} {
-		if got != nil {
-			t.Errorf("%s is accepted", name)
+		line := 0
+		if got := list.Accepting(c.Change); got != nil {
+			line = got.Line
+		}
+		if line != c.line {
+			t.Errorf("%s: accepted by line %d, want %d", name, line, c.line)
 		}
 	}
 }
