@@ -39,6 +39,7 @@ func TestDiffOfTwoFiles(t *testing.T) {
 	const (
 		file        = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.1]}]\n"
 		distributor = "listeners: [{address: 0.0.0.0, port: 80}]\nroutes: [{answer: 404}]\n"
+		pooled      = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, scheduler: wrr, pool: blue}]\n"
 	)
 	t.Setenv("DROVER_DIRECTOR", "https://127.0.0.1:1") // without credentials, connecting would fail
 	for _, tc := range []struct {
@@ -50,6 +51,9 @@ func TestDiffOfTwoFiles(t *testing.T) {
 		{"another server", file, strings.Replace(file, "0.0.1]", "0.0.2]", 1), "", 1, "# + web: real server: 10.0.0.2"},
 		{"detailed status", file, strings.Replace(file, "0.0.1]", "0.0.2]", 1), "--detailed-exit-code -o json", 7, `"changed": true`},
 		{"files of distributors", distributor, strings.Replace(distributor, "404", "403", 1), "--detailed-exit-code", 7, "403"},
+		{"the same pool", pooled, pooled, "", 0, "# nothing to do\n"},
+		{"a canary", pooled, strings.Replace(pooled, "blue", "{blue: 95, green: 5}", 1), "", 1,
+			"# the plan omits the effect on the members of pools blue, green\n"},
 		{"invalid file", file, "vips: [", "--detailed-exit-code", 2, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -83,6 +83,10 @@ func TestPrintPlan(t *testing.T) {
 		{plan.Plan{Ops: []plan.Op{{Kind: plan.DeleteService, Service: ipvs.Service{Key: k}}}, Strangers: []ipvs.Key{{Family: ipvs.IPv6, FWMark: 3}}}, "text",
 			"-D -t 192.0.2.10:80\n# services: 1 deleted\n# unmanaged: FWM 3 IPv6\n"},
 		{plan.Plan{Beside: []string{"- web: check: {type: tcp}"}}, "text", "# nothing to do in the table\n# - web: check: {type: tcp}\n"},
+		{plan.Plan{Beside: []string{"+ web: pool: green"}, OmittedPools: []string{"green"}}, "text",
+			"# the plan omits the effect on the members of pool green\n# + web: pool: green\n"},
+		{plan.Plan{Ops: []plan.Op{{Kind: plan.DeleteService, Service: ipvs.Service{Key: k}}}, OmittedPools: []string{"a", "b"}}, "text",
+			"-D -t 192.0.2.10:80\n# services: 1 deleted; the plan omits the effect on the members of pools a, b\n"},
 	} {
 		var b bytes.Buffer
 		if err := printPlan(&b, tc.p, tc.output); err != nil || b.String() != tc.want {

@@ -3,6 +3,8 @@ package director
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/drover-lb/drover/api/spec"
@@ -38,7 +40,30 @@ func (p *Planner) Plan(ctx context.Context, next *spec.Spec, ownership spec.Owne
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	return st.Plan(new(p.members.With(next)), plan.StateOf(listed), ownership), nil
+	old, _ := p.store.InForce()
+	out := st.Plan(new(p.members.With(next)), plan.StateOf(listed), ownership)
+	out.OmittedPools = joiningPools(&old.Spec, next, p.members.all())
+	return out, nil
+}
+
+// joiningPools returns the sorted pools to which next gives a VIP that a member lacks. Such a member only joins the service once its agent
+// has added the VIP, which may fail.
+func joiningPools(old, next *spec.Spec, members []spec.Member) []string {
+	before, added := old.Pools(), next.Pools()
+	for pool, vips := range added {
+		added[pool] = slices.DeleteFunc(vips, func(vip netip.Addr) bool {
+			_, had := slices.BinarySearchFunc(before[pool], vip, netip.Addr.Compare)
+			return had
+		})
+	}
+	joining := make(map[string]bool)
+	for i := range members {
+		m := &members[i]
+		if slices.ContainsFunc(added[m.Pool], func(vip netip.Addr) bool { return !slices.Contains(m.VIPs, vip) }) {
+			joining[m.Pool] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(joining))
 }
 
 // DryRun returns the changes that a specification would make to this director, as JSON text.

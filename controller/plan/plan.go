@@ -129,6 +129,8 @@ type Plan struct {
 	Strangers []ipvs.Key
 	// Beside lists changes outside the table, see [spec.Compare]. Diff does not set it.
 	Beside []string
+	// OmittedPools has the pools whose members may cause further ops, which are not known yet. Diff does not set it.
+	OmittedPools []string
 }
 
 // Empty reports whether there is nothing to do.
@@ -243,6 +245,21 @@ func (p Plan) Counts() Counts {
 
 // Summary describes the plan in one line, such as "services: 1 added, 1 deleted; real servers: 2 added, 1 changed", or "nothing to do".
 func (p Plan) Summary() string {
+	if len(p.OmittedPools) == 0 {
+		return p.countsText()
+	}
+	pools := "pool "
+	if len(p.OmittedPools) > 1 {
+		pools = "pools "
+	}
+	omitted := "the plan omits the effect on the members of " + pools + strings.Join(p.OmittedPools, ", ")
+	if p.Empty() {
+		return omitted
+	}
+	return p.countsText() + "; " + omitted
+}
+
+func (p Plan) countsText() string {
 	c := p.Counts()
 	group := func(what string, added, changed, deleted int) string {
 		var parts []string
@@ -275,7 +292,7 @@ func (p Plan) Text() string {
 	var b strings.Builder
 	b.WriteString(p.String())
 	b.WriteString("# " + p.Summary())
-	if p.Empty() && len(p.Beside) > 0 {
+	if p.Empty() && len(p.Beside) > 0 && len(p.OmittedPools) == 0 {
 		b.WriteString(" in the table")
 	}
 	b.WriteString("\n")
