@@ -3,6 +3,7 @@ package lab
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,14 +59,14 @@ type process struct {
 	onEnd    func(*process, exitState) // called if it ends without being stopped
 	cpuShare float64                   // of a client on an overloaded machine; 0: no limit
 
-	mu       sync.Mutex // guards the following fields
-	cmd      *exec.Cmd
-	done     chan struct{} // closed when the process has ended and its output was read
-	end      exitState
-	expected bool // the scenario has stopped it
-	log      []logLine
-	logSize  int
-	lines    chan struct{} // closed and replaced for each new line
+	mu      sync.Mutex // guards the following fields
+	cmd     *exec.Cmd
+	done    chan struct{} // closed when the process has ended and its output was read
+	end     exitState
+	stopped time.Duration // when the scenario has stopped it; 0 if it has not
+	log     []logLine
+	logSize int
+	lines   chan struct{} // closed and replaced for each new line
 }
 
 func newProcess(p Process, m *topology.Machine, bin string) *process {
@@ -179,7 +180,7 @@ func (p *process) start(ctx context.Context) error {
 	began := probe.Now()
 	done := make(chan struct{})
 	p.mu.Lock()
-	p.cmd, p.done, p.expected, p.end = cmd, done, false, exitState{}
+	p.cmd, p.done, p.stopped, p.end = cmd, done, 0, exitState{}
 	p.mu.Unlock()
 	if err := startSoon(p.machine, cmd); err != nil {
 		p.mu.Lock()
@@ -247,10 +248,13 @@ func (p *process) await(cmd *exec.Cmd, done chan struct{}, readers *sync.WaitGro
 	}
 	p.mu.Lock()
 	p.end = end
-	expected := p.expected
+	stopped := p.stopped
 	p.mu.Unlock()
+	if p.Probe != nil {
+		p.series.Add(probe.Event{Kind: probe.Stopped, At: cmp.Or(stopped, probe.Now())})
+	}
 	close(done)
-	if !expected && p.onEnd != nil {
+	if stopped == 0 && p.onEnd != nil {
 		p.onEnd(p, end)
 	}
 }
@@ -404,7 +408,7 @@ func (p *process) condemn() <-chan struct{} {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.expected = true
+	p.stopped = probe.Now()
 	return p.done
 }
 
@@ -426,7 +430,7 @@ func (p *process) signal(sig syscall.Signal) error {
 // finish ends the process with sig and waits for it; if ctx ends first, the process is killed.
 func (p *process) finish(ctx context.Context, sig syscall.Signal) error {
 	p.mu.Lock()
-	p.expected = true
+	p.stopped = probe.Now()
 	cmd, done := p.cmd, p.done
 	p.mu.Unlock()
 	if err := p.signal(sig); err != nil {

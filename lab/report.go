@@ -115,7 +115,8 @@ func (r *run) summarise(ctx context.Context) {
 		switch p.Probe.Kind {
 		case "connect", "udp":
 			c := p.series.Connections(w)
-			rep.OK, rep.Failed, rep.Errors, rep.LongestGap, rep.ByServer = c.OK, c.Failed, c.Errors, c.Gap, c.ByServer
+			rep.OK, rep.Failed, rep.Errors, rep.ByServer = c.OK, c.Failed, c.Errors, c.ByServer
+			rep.LongestGap = p.series.GapWhileRunning(w.To)
 		case "stream":
 			s := p.series.Streams(w)
 			rep.Alive, rep.Broken, rep.Stall, rep.Errors = s.Alive, s.Broken, s.Worst, s.Errors

@@ -25,6 +25,7 @@ const (
 	Listened Kind = "listened" // a back end has served a client
 	Worked   Kind = "worked"   // a unit of work, due at Start, was completed
 	Slowed   Kind = "slowed"   // a client has reduced its rate; see [Throttled]
+	Stopped  Kind = "stopped"  // added by the lab after the last event of a process; At is when it was stopped
 )
 
 // Event is one line of a probe's output.

@@ -122,6 +122,32 @@ func (s *Series) Handshakes(w Window) (longest, from time.Duration) {
 	return g.longest()
 }
 
+// GapWhileRunning returns the longest gap of Connections until end, without the times in which the probe was not running.
+func (s *Series) GapWhileRunning(end time.Duration) (longest time.Duration) {
+	var g *gap // of the running process
+	finish := func(at time.Duration) {
+		if g == nil {
+			return
+		}
+		g.To = min(g.To, at)
+		g.done = slices.DeleteFunc(g.done, func(c completion) bool { return c.at > g.To })
+		d, _ := g.longest()
+		longest, g = max(longest, d), nil
+	}
+	s.each(func(e Event) {
+		switch {
+		case e.Kind == Ready:
+			g = &gap{Window: Window{e.At, end}}
+		case e.Kind == Stopped:
+			finish(e.At)
+		case g != nil:
+			g.add(e, e.At)
+		}
+	})
+	finish(end)
+	return longest
+}
+
 // gap calculates the longest time in a window without a completion.
 type gap struct {
 	Window

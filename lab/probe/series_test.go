@@ -215,3 +215,24 @@ func TestLatencies(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestGapWhileRunning(t *testing.T) {
+	ready := func(at time.Duration) Event { return Event{Kind: Ready, At: at} }
+	stopped := func(at time.Duration) Event { return Event{Kind: Stopped, At: at} }
+	ok := func(at time.Duration) Event { return Event{Kind: OK, Start: at - ms, At: at} }
+	for name, tc := range map[string]struct {
+		events []Event
+		want   time.Duration
+	}{
+		"never started":         {nil, 0},
+		"an outage at the end":  {[]Event{ready(100 * ms), ok(110 * ms)}, 890 * ms},
+		"stopped":               {[]Event{ready(100 * ms), ok(110 * ms), ok(130 * ms), stopped(135 * ms)}, 20 * ms},
+		"stopped in an outage":  {[]Event{ready(100 * ms), ok(110 * ms), stopped(400 * ms)}, 290 * ms},
+		"a reply after a stop":  {[]Event{ready(100 * ms), ok(110 * ms), ok(500 * ms), stopped(115 * ms)}, 10 * ms},
+		"stopped and restarted": {[]Event{ready(100 * ms), ok(130 * ms), stopped(135 * ms), ready(980 * ms), ok(990 * ms)}, 30 * ms},
+	} {
+		if got := series(tc.events...).GapWhileRunning(time.Second); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
