@@ -3,6 +3,7 @@ package gossip
 import (
 	"log/slog"
 	"regexp"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,6 +42,11 @@ func TestLogNamesDistributors(t *testing.T) {
 		for _, want := range []string{"name=proxy .* role=distributor", "name=voter .* role=witness"} {
 			if !regexp.MustCompile(want).MatchString(log.String()) {
 				t.Errorf("the log lacks %q:\n%s", want, log.String())
+			}
+		}
+		for line := range strings.Lines(log.String()) {
+			if strings.Count(line, " component=") != 1 {
+				t.Errorf("want one component in %q", line)
 			}
 		}
 	})

@@ -54,7 +54,7 @@ func Options(o *clusterconf.Options, role cluster.Role, log *slog.Logger, reg pr
 		Seeds:    seeds,
 		Version:  built[:min(len(built), cluster.MaxVersion)],
 		Meta:     []byte{memberLifeCycle},
-		Log:      log.With("component", "gossip"),
+		Log:      log, // the node adds its component
 		Registry: reg,
 		RoleName: roleName,
 	}
