@@ -137,7 +137,8 @@ func (d Director) Fit() *Director {
 			d.Routing.summarizeDemoted()
 		}
 	}
-	for len(d.UnmanagedVIPs) > 0 && Size(d) > cluster.MaxValue {
+	// An omitted address causes a false outage on the other directors, so this list keeps a share of the record.
+	for Size(d.UnmanagedVIPs) > cluster.MaxValue/4 && Size(d) > cluster.MaxValue {
 		d.UnmanagedVIPs = d.UnmanagedVIPs[:len(d.UnmanagedVIPs)*3/4]
 	}
 	for len(d.Unchecked) > 0 && Size(d) > cluster.MaxValue {
@@ -157,6 +158,9 @@ func (d Director) Fit() *Director {
 	}
 	if d.Routing != nil && Size(d) > cluster.MaxValue {
 		d.Routing.Order = compactOrder(order, cluster.MaxValue-Size(d)+Size(d.Routing.Order))
+	}
+	for len(d.UnmanagedVIPs) > 0 && Size(d) > cluster.MaxValue {
+		d.UnmanagedVIPs = d.UnmanagedVIPs[:len(d.UnmanagedVIPs)*3/4]
 	}
 	return &d
 }

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -65,5 +66,22 @@ func TestFailedDirectorsFit(t *testing.T) {
 	before, got := Size(d), d.Fit()
 	if Size(got) > cluster.MaxValue || len(got.Routing.VIPs) != len(vips) || got.Ineligible["default"].Text == "" || Size(d) != before {
 		t.Errorf("%d bytes with %d VIPs; the original had %d, and has %d", Size(got), len(got.Routing.VIPs), before, Size(d))
+	}
+}
+
+// Neither list may displace the other.
+func TestUnmanagedVIPsFitWithManyServices(t *testing.T) {
+	for addresses, want := range map[int]int{3: 3, 10000: 500} {
+		d := Director{Services: make(map[string][]string)}
+		for i := range 10000 {
+			d.Services["web"] = append(d.Services["web"], fmt.Sprint("TCP 192.0.2.10:", i+1))
+		}
+		for i := range addresses {
+			d.UnmanagedVIPs = append(d.UnmanagedVIPs, netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}))
+		}
+		got := d.Fit()
+		if Size(got) > cluster.MaxValue || len(got.UnmanagedVIPs) < want || len(got.Services["web"]) == 0 {
+			t.Errorf("%d bytes, %d of %d addresses, %d services", Size(got), len(got.UnmanagedVIPs), addresses, len(got.Services["web"]))
+		}
 	}
 }
