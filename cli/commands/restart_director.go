@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -147,7 +148,7 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 			switch {
 			case next != "":
 				if _, err := requestHandover(ctx, textWriter(c), d, restartHandover(group, next)); err != nil {
-					refused[group][next] = fmt.Errorf("%s: %w", next, err)
+					refused[group][next] = withDirectorName(next, err)
 				}
 				continue
 			case !late:
@@ -168,6 +169,23 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 	return last
 }
 
+// withDirectorName prefixes an error with the name of a director, unless it contains that already.
+func withDirectorName(name string, err error) error {
+	if slices.Contains(strings.Fields(err.Error()), name) {
+		return err
+	}
+	return fmt.Errorf("%s: %w", name, err)
+}
+
+// isRefusal reports whether the cluster has declined a handover, as opposed to a request that has failed or was not permitted.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*admin.Error](err)
+	if !ok || e.Outcome == admin.Unknown {
+		return false
+	}
+	return e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
+}
+
 // noteKept prints why no standby takes over from a director, which is normal for the address of a database primary, or during maintenance.
 // If a request has failed without a refusal, it returns the reasons as an error instead.
 func noteKept(c *cli.Context, director string, refused map[string]error) error {
@@ -175,8 +193,7 @@ func noteKept(c *cli.Context, director string, refused map[string]error) error {
 	failed := false
 	for _, name := range slices.Sorted(maps.Keys(refused)) {
 		reasons = append(reasons, refused[name].Error())
-		refusal, ok := errors.AsType[*admin.Error](refused[name])
-		failed = failed || !ok || refusal.Outcome == admin.Unknown
+		failed = failed || !isRefusal(refused[name])
 	}
 	why := cmp.Or(strings.Join(reasons, "; "), "no other director is alive")
 	if failed {

@@ -242,3 +242,30 @@ func TestRestartFollowsTheRanking(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartExplainsARejectedHandover(t *testing.T) {
+	for _, tc := range []struct {
+		status          int
+		text, out, errs string
+	}{
+		{http.StatusConflict, "d2 is not eligible", inPlace + "(d2 is not eligible)\n", ""},
+		{http.StatusConflict, "d20 is active", inPlace + "(d2: d20 is active)\n", ""},
+		{http.StatusForbidden, "not permitted", "", "warning: the director restarts without a handover: d2: not permitted"},
+	} {
+		units(t, "drover-director")
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "handover") {
+				w.WriteHeader(tc.status)
+				_, _ = io.WriteString(w, `{"error":"`+tc.text+`"}`)
+				return
+			}
+			_, _ = io.WriteString(w, `{"node":"d1","groups":[{"name":"default","active":"d1"}],
+				"members":[{"name":"d2","role":"director","state":"alive"}]}`)
+		}))
+		t.Cleanup(s.Close)
+		status, out, errs := drover(t.Context(), "", "restart", "--director", s.URL, "director")
+		if status != 0 || out != tc.out+restartedOutput || strings.TrimSpace(errs) != tc.errs {
+			t.Errorf("%s: %d, %q, %q", tc.text, status, out, errs)
+		}
+	}
+}
