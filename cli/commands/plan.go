@@ -62,7 +62,7 @@ func runPlan(c *cli.Context) error {
 		return cli.Exit(fmt.Sprintf("unexpected argument %q", c.Args().First()), 2)
 	}
 	if c.Path("file") == "" {
-		return cli.Exit("plan: -f is missing (usage: "+c.Command.UsageText+")", 2)
+		return cmdline.UsageErrorf(c, "-f is missing")
 	}
 	format, ownership := c.String("output"), spec.Ownership(c.String("ownership"))
 	if format != "text" && format != "json" {
