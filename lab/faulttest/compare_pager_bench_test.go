@@ -48,7 +48,7 @@ var manualScript = regexp.MustCompile("(?s)### Alertmanager\n.*?```sh\n(#!/bin/s
 
 // settingOf returns the list or duration that a manual gives a key of Alertmanager, or otherwise the fallback.
 func settingOf(manual []byte, key, fallback string) string {
-	if found := regexp.MustCompile(key + `: (\[.*\]|\d+[a-z]+)`).FindSubmatch(manual); found != nil {
+	if found := regexp.MustCompile(key + `: (\[.*\]|\d\w+)`).FindSubmatch(manual); found != nil {
 		return string(found[1])
 	}
 	return fallback
