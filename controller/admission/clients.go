@@ -7,7 +7,6 @@ import (
 	"github.com/cilium/ebpf/asm"
 	"go4.org/netipx"
 
-	"github.com/drover-lb/drover/internal/conf/iprange"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
@@ -37,7 +36,8 @@ func newClientRules(s *site, bans *Bans) *clientRules {
 	if bans != nil {
 		banned = bans.Prefixes
 	}
-	r := &clientRules{scoped: newTables(1), everywhere: tablesOf(banned[""], s.neverBan)}
+	exempt := slices.Collect(rangesOf(s.neverBan))
+	r := &clientRules{scoped: newTables(1), everywhere: tablesOf(banned[""], exempt)}
 	d, scope, guarded := make(destinations), uint32(firstScope), make(map[netip.Addr]bool)
 	for _, vip := range s.vips {
 		d.addRest(vip, commonScope)
@@ -48,7 +48,7 @@ func newClientRules(s *site, bans *Bans) *clientRules {
 		if byEndpoint := banned[svc.endpoint]; !slices.Equal(prefixes, byEndpoint) {
 			prefixes = slices.Concat(prefixes, byEndpoint)
 		}
-		own := slices.Collect(without(rangesOf(prefixes), rangesOf(s.neverBan)))
+		own := slices.Collect(without(rangesOf(prefixes), exempt))
 		if !svc.clients.Restricts() && len(own) == 0 {
 			d.addService(svc, commonScope)
 			continue
@@ -66,15 +66,14 @@ func newClientRules(s *site, bans *Bans) *clientRules {
 
 // addScope adds the clients that a service refuses.
 func (r *clientRules) addScope(scope uint32, svc *service, banned []netipx.IPRange) {
-	var b netipx.IPSetBuilder
+	all := rangesOf([]netip.Prefix{netip.PrefixFrom(svc.vip, 0).Masked()})
+	allowed := all
 	if svc.clients.Limited {
-		b.AddSet(iprange.Set(svc.clients.Allow, nil))
-		b.Complement()
+		allowed = rangesOf(svc.clients.Allow)
 	}
-	b.AddSet(iprange.Set(svc.clients.Deny, nil))
-	unlisted, _ := b.IPSet() // it only fails for invalid prefixes
-	byList := unlisted.Ranges()
-	byBan := slices.Collect(without(slices.Values(banned), slices.Values(byList)))
+	admitted := slices.Collect(without(allowed, slices.Collect(rangesOf(svc.clients.Deny))))
+	byList := slices.Collect(without(all, admitted))
+	byBan := slices.Collect(without(slices.Values(banned), byList))
 
 	f, prefix := familyOf(svc.vip), []uint32{scope}
 	r.scoped[f].setFrom(append([]uint32{scope}, make([]uint32, addressWords[f])...), 0)

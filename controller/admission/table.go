@@ -114,9 +114,9 @@ func rangesOf(list []netip.Prefix) iter.Seq[netipx.IPRange] {
 }
 
 // without returns the parts of ranges that are not in excluded. Both are in ascending order, so it reads each only once.
-func without(ranges, excluded iter.Seq[netipx.IPRange]) iter.Seq[netipx.IPRange] {
+func without(ranges iter.Seq[netipx.IPRange], excluded []netipx.IPRange) iter.Seq[netipx.IPRange] {
 	return func(yield func(netipx.IPRange) bool) {
-		holes := slices.Collect(excluded)
+		holes := excluded
 	next:
 		for r := range ranges {
 			for ; len(holes) > 0 && !r.To().Less(holes[0].From()); holes = holes[1:] {
@@ -142,10 +142,10 @@ func without(ranges, excluded iter.Seq[netipx.IPRange]) iter.Seq[netipx.IPRange]
 func touches(r netipx.IPRange, a netip.Addr) bool { return r.Contains(a) || r.To().Next() == a }
 
 // tablesOf returns tables with the value 1 for the addresses of list that are not in excluded.
-func tablesOf(list, excluded []netip.Prefix) tables {
+func tablesOf(list []netip.Prefix, excluded []netipx.IPRange) tables {
 	t := newTables(0)
 	t[ipv4].words = slices.Grow(t[ipv4].words, 2*t[ipv4].rowWords()*len(list))
-	for r := range without(rangesOf(list), rangesOf(excluded)) {
+	for r := range without(rangesOf(list), excluded) {
 		t.setRange(nil, r, 1)
 	}
 	return t
