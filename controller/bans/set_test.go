@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/api"
 )
 
 func prefixes(texts ...string) (out []netip.Prefix) {
@@ -169,5 +172,100 @@ func TestJournalDoesNotGrowWithReplacedLists(t *testing.T) {
 	info, err := os.Stat(filepath.Join(dir, journalFile))
 	if err != nil || info.Size() > 2*minRewrite+1<<19 || len(open(t, dir).Banned().Prefixes[""]) != len(list) {
 		t.Errorf("got %v, %v", info, err)
+	}
+}
+
+// numbered returns the change that adds records of the origin a to an empty set.
+func numbered(records ...*record) *delta {
+	for i, r := range records {
+		r.id = id{"a", uint64(i + 1)}
+	}
+	return &delta{Add: records}
+}
+
+func TestSetIgnoresRepeatedAndInvalidRecords(t *testing.T) {
+	s, d := newSet(), numbered(&record{Prefixes: prefixes("203.0.113.1/32")}, new(record))
+	s.apply(d)
+	s.apply(d)
+	if got := slices.Collect(s.all()); len(got) != 1 {
+		t.Errorf("got %d records", len(got))
+	}
+	if again := s.merge(&offer{Records: []*record{nil, d.Add[0]}}); !again.empty() {
+		t.Errorf("a repeated offer is the change %+v", again)
+	}
+}
+
+// A site without bans publishes nothing.
+func TestOnlyAnUnusedSetHasNoDigest(t *testing.T) {
+	s := newSet()
+	if got := s.digest(); got != "" {
+		t.Errorf("an unused set has the digest %q", got)
+	}
+	s.apply(&delta{Seen: numbers{"a": 1}})
+	if s.digest() == "" {
+		t.Error("after an unban, the set has no digest")
+	}
+}
+
+func TestLargeOffersArePaged(t *testing.T) {
+	s, large := newSet(), slices.Repeat(prefixes("192.0.2.0/24"), maxOffer/prefixSize)
+	s.apply(numbered(&record{Prefixes: large}, &record{Prefixes: large}))
+	if o := s.offer(nil); len(o.Records) != 1 || !o.More {
+		t.Errorf("got %d records, and more: %t", len(o.Records), o.More)
+	}
+}
+
+func TestListsAreShownByTheirSize(t *testing.T) {
+	one := prefixes("203.0.113.1/32")
+	if b := (&record{Prefixes: one}).ban(); b.Prefix != one[0] || b.Prefixes != 0 {
+		t.Errorf("a single ban: %+v", b)
+	}
+	if b := (&record{Prefixes: one, List: "drop"}).ban(); b.Prefix.IsValid() || b.Prefixes != 1 {
+		t.Errorf("a list: %+v", b)
+	}
+}
+
+func TestExpiry(t *testing.T) {
+	const forever = 0
+	now := time.Now().Round(0)
+	for _, tc := range []struct {
+		name       string
+		ends       []time.Duration // of the bans, from now
+		size, kept int             // prefixes in each; records that stay
+		next       time.Duration
+	}{
+		{"no end", []time.Duration{forever}, 1, 1, forever},
+		{"the earliest end", []time.Duration{time.Hour, time.Minute, 2 * time.Hour, forever}, 1, 4, time.Minute},
+		{"expired recently", []time.Duration{-time.Hour}, 1, 1, keepExpired},
+		{"expired, next to one in force", []time.Duration{-time.Hour, time.Minute}, 1, 2, time.Minute},
+		{"expired long ago", []time.Duration{-keepExpired, time.Minute}, 1, 1, time.Minute},
+		{"too many have expired", []time.Duration{-time.Hour, -time.Hour}, api.MaxBannedPrefixes/2 + 1, 1, keepExpired},
+	} {
+		s, list := open(t, ""), make([]netip.Prefix, tc.size)
+		at := func(d time.Duration) time.Time {
+			if d == forever {
+				return time.Time{}
+			}
+			return now.Add(d)
+		}
+		var records []*record
+		for _, end := range tc.ends {
+			records = append(records, &record{Prefixes: list, Until: at(end)})
+		}
+		s.set.apply(numbered(records...))
+		if next := s.expire(now); !next.Equal(at(tc.next)) || len(idsOf(s.set)) != tc.kept {
+			t.Errorf("%s: %d records stay, and the next call is due after %s", tc.name, len(idsOf(s.set)), next.Sub(now))
+		}
+	}
+}
+
+// Otherwise the filter would sort all lists again for each ban.
+func TestBannedPrefixesAreSorted(t *testing.T) {
+	s := newSet()
+	s.apply(numbered(&record{Prefixes: prefixes("203.0.113.0/25")}, &record{Prefixes: prefixes("203.0.113.0/24")},
+		&record{Prefixes: prefixes("192.0.2.0/24")}, &record{List: "drop", Prefixes: prefixes("198.18.0.0/24", "204.0.0.0/24")}))
+	want := prefixes("192.0.2.0/24", "198.18.0.0/24", "203.0.113.0/24", "203.0.113.0/25", "204.0.0.0/24")
+	if got := s.prefixes()[""]; !slices.Equal(got, want) {
+		t.Errorf("got %v", got)
 	}
 }
