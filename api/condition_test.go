@@ -27,6 +27,7 @@ func TestConditionOf(t *testing.T) {
 		{"a replica", Server{State: Out, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
 		{"a replica that is still in the kernel", Server{State: admin.In, Health: "down", Reasons: code(ReasonOtherRole)}, Idle},
 		{"its check assigns weight 0", Server{State: admin.Drained, Reasons: code(ReasonIdle)}, Idle},
+		{"it is a reserve", Server{State: admin.Drained, Reasons: code(ReasonReserve)}, Idle},
 		{"its first check is pending", Server{State: admin.Drained, Reasons: []Reason{check}}, Waiting},
 		{"it would keep weight 0 after that check", Server{State: admin.Drained, Reasons: []Reason{check, written}}, Withdrawn},
 		{"no reason", Server{State: admin.Drained}, Withdrawn},
@@ -62,6 +63,7 @@ func TestConditionSince(t *testing.T) {
 		"serving":     {"up", nil, added},
 		"panic mode":  {"down", []Reason{{Source: "gossip", Since: added}, {Source: "check", Since: failed}}, failed},
 		"lost agent":  {"up", []Reason{{Source: "check", Since: added}, {Code: ReasonUnmonitored, Since: failed}}, failed},
+		"no reason":   {"down", nil, nil},
 		"unreachable": {"", []Reason{{Code: ReasonUnreachable}}, nil},
 	} {
 		d := Server{State: admin.In, Since: added, Health: tc.health, Reasons: tc.reasons}

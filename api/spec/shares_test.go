@@ -96,3 +96,51 @@ func TestCompareShowsSharesAndMembers(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestSchedulersForShares(t *testing.T) {
+	for keys, want := range map[string]bool{ // whether the error is about the shares
+		"scheduler: wrr, pool: {blue: 95, green: 5}":  false,
+		"scheduler: mh, pool: {blue: 95, green: 5}":   false,
+		"scheduler: wlc, pool: {blue: 100, green: 0}": false,
+		"scheduler: wlc, pool: {blue: 95, green: 5}":  true,
+		"scheduler: WRR!, pool: {blue: 95, green: 5}": false, // one mistake gets one error
+	} {
+		_, err := parseWebService(keys)
+		if got := strings.Contains(fmt.Sprint(err), "need the scheduler wrr or mh"); got != want {
+			t.Errorf("%s: %v", keys, err)
+		}
+	}
+}
+
+func TestHostInSeveralPoolsBelongsToTheSmallest(t *testing.T) {
+	svc := new(Service)
+	svc.SetShares([]Share{{"blue", 50}, {"green", 50}})
+	for entries, want := range map[string]uint8{
+		"a:blue a:green b:blue":  2,
+		"a:green a:blue b:blue":  2,
+		"a:blue a:green b:green": 1,
+		"a:blue a:green":         1, // the first of equal ones
+		"a:green a:blue":         1,
+		"a:blue b:blue a:other":  1,
+		"a:other":                0,
+	} {
+		var members []Member
+		for entry := range strings.FieldsSeq(entries) {
+			name, pool, _ := strings.Cut(entry, ":")
+			members = append(members, Member{Name: name, Pool: pool})
+		}
+		if got := svc.assignPools(members)["a"]; got != want {
+			t.Errorf("%s: a is in pool %d, want %d", entries, got, want)
+		}
+	}
+}
+
+func TestServiceWithoutPools(t *testing.T) {
+	svc := new(Service)
+	if svc.HasPool("") {
+		t.Error("it has the pool without a name")
+	}
+	if share, ok := svc.ShareOf(&RealServer{PoolNumber: 1}); ok {
+		t.Errorf("a former member has the share %+v", share)
+	}
+}

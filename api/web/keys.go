@@ -115,7 +115,7 @@ func (k *keys) identify(next http.Handler) http.Handler {
 			return
 		}
 		p := person{name: u.Name, operator: u.Role == access.Operator || u.Role == access.Admin, still: func() bool { return k.still(r, u) }}
-		if name, _, ok := r.BasicAuth(); ok && name == u.Name {
+		if name, _, _ := r.BasicAuth(); name == u.Name {
 			p.login = byToken
 		}
 		if !p.operator && u.Role != access.Viewer {

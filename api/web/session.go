@@ -75,8 +75,9 @@ func (s *sessions) now() time.Time {
 func (s *sessions) open(link string) (token string, p person, err error) {
 	key := sha256.Sum256([]byte(link))
 	s.mu.Lock()
-	x, ok := s.all[key]
-	if ok = ok && x.link && s.now().Before(x.ends); ok {
+	x := s.all[key]
+	ok := x.link && s.now().Before(x.ends)
+	if ok {
 		delete(s.all, key)
 	}
 	s.mu.Unlock()
@@ -90,7 +91,7 @@ func (s *sessions) open(link string) (token string, p person, err error) {
 func (s *sessions) person(token string) person {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x, ok := s.all[sha256.Sum256([]byte(token))]; ok && !x.link && s.now().Before(x.ends) {
+	if x := s.all[sha256.Sum256([]byte(token))]; !x.link && s.now().Before(x.ends) {
 		return x.person
 	}
 	return person{}
@@ -153,7 +154,7 @@ func (s *Site) plain(o *httpconf.Options) []netip.AddrPort {
 // withSession identifies the user of a session, at an address without TLS.
 func (s *Site) withSession(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if token := r.Header.Get(sessionHeader); token != "" && local(r) {
+		if token := r.Header.Get(sessionHeader); local(r) {
 			if p := s.sessions.person(token); p.name != "" {
 				access.AuditName(r.Context(), p.name)
 				p.login, p.still = byLink, func() bool { return s.sessions.person(token).name != "" }
@@ -172,6 +173,6 @@ func (s *Site) logout(w http.ResponseWriter, r *http.Request) {
 
 // local reports whether a request comes from this host, so that no other host can read it.
 func local(r *http.Request) bool {
-	from, err := netip.ParseAddrPort(r.RemoteAddr)
-	return err == nil && from.Addr().Unmap().IsLoopback()
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value is no loopback address
+	return from.Addr().Unmap().IsLoopback()
 }

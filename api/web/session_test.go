@@ -100,3 +100,12 @@ func TestSessions(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise a session could be extended forever.
+func TestSessionIsNoLink(t *testing.T) {
+	var s sessions
+	token := s.add(session{person: person{name: "otto"}, ends: time.Now().Add(time.Hour)})
+	if _, _, err := s.open(token); err == nil {
+		t.Error("the token of a session opens another one")
+	}
+}
