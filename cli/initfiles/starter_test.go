@@ -3,6 +3,7 @@
 package initfiles
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/api/agentconf"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/internal/conf/clusterconf"
 )
 
 func cluster(t *testing.T, vips, directors, servers string) *Cluster {
@@ -120,6 +122,17 @@ func TestMinServers(t *testing.T) {
 		}
 		if got := f.Spec.Services[0].MinServers; got != want {
 			t.Errorf("%s: min_servers is %d, want %d", servers, got, want)
+		}
+	}
+}
+
+func TestAllDirectorsMustFitAmongTheVoters(t *testing.T) {
+	var directors string
+	for n := 1; n <= clusterconf.MaxVoters+1; n++ {
+		directors += fmt.Sprintf(" 10.0.0.%d", n)
+		err := cluster(t, "10.0.0.100", directors, "10.0.1.1").CheckConflicts()
+		if (err != nil) != (n > clusterconf.MaxVoters) {
+			t.Errorf("%d directors: %v", n, err)
 		}
 	}
 }

@@ -169,3 +169,26 @@ func TestFieldUnderUnknownConditionIsNotAddedAgain(t *testing.T) {
 		t.Errorf("want one field and a note in\n%s", text)
 	}
 }
+
+func TestChecksThatAskForARole(t *testing.T) {
+	for lines, want := range map[string]bool{
+		"option httpchk GET /health":                            false,
+		"option httpchk GET /primary":                           true,
+		"option tcp-check\ntcp-check expect string +PONG":       false,
+		"option tcp-check\ntcp-check expect string role:master": true,
+	} {
+		f, text := imported(t, "listen db\nbind :6379\n"+lines+"\nserver s 10.0.0.1:6379 check\n")
+		if got := f.Pools[0].Checks[0].SelectsRole; got != want {
+			t.Errorf("%s: selects a role: %t, want %t\n%s", lines, got, want, text)
+		}
+	}
+}
+
+func TestBooleanConstants(t *testing.T) {
+	for value, want := range map[string]string{"1": "403", "true": "403", "0": "app /", "false": "app /"} {
+		r := importListen(t, "http-request deny if { bool("+value+") }")
+		if got := r.Outcome(importtest.Request{Target: "/"}); got != want {
+			t.Errorf("bool(%s): got %q, want %q\n%s", value, got, want, r.Text)
+		}
+	}
+}
