@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/api/spec"
 	"github.com/drover-lb/drover/api/spec/edit"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 )
@@ -100,13 +101,20 @@ func (s *Server) hasMembers(pool string) bool {
 	return false
 }
 
-// verifications returns the latest verifications. A deployer only gets its own, without the details of the problems.
+// verifications returns the latest verifications that the user may see.
 func (s *Server) verifications(ctx context.Context) ([]admin.Verification, error) {
-	list, u := s.Rollout.Verifications(), access.FromContext(ctx)
-	if !hasScope(u) {
-		return list, nil
+	if !s.director.Specification.Editable() { // it has no history, and accepts no change
+		return []admin.Verification{}, nil
 	}
-	log, who := s.director.Specification.Log(), apisocket.Caller(ctx, "")
+	return visibleVerifications(ctx, s.Rollout.Verifications(), s.director.Specification.Log()), nil
+}
+
+// visibleVerifications filters list in place. A deployer only gets its own, without the details of the problems.
+func visibleVerifications(ctx context.Context, list []admin.Verification, log replica.Log) []admin.Verification {
+	if !hasScope(access.FromContext(ctx)) {
+		return list
+	}
+	who := apisocket.Caller(ctx, "")
 	list = slices.DeleteFunc(list, func(v admin.Verification) bool {
 		e, err := versionIn(log, v.Version)
 		return err != nil || e.Who != who
@@ -114,5 +122,5 @@ func (s *Server) verifications(ctx context.Context) ([]admin.Verification, error
 	for i := range list {
 		list[i].Evidence = nil
 	}
-	return list, nil
+	return list
 }

@@ -26,6 +26,9 @@ services:
 		{"deployer", `"service": "none", "shares": {"green": 100}`, http.StatusForbidden, "shares of the service"},
 		{"admin", `"service": "db", "shares": {"green": 5}`, http.StatusUnprocessableEntity, "drover service edit db --scheduler wrr"},
 		{"admin", `"service": "web", "shares": {"gren": 5, "green": 0}`, http.StatusUnprocessableEntity, "no node is a member"},
+		{"admin", `"service": "web", "shares": {"green": 0}, "allow_outage": true`, http.StatusOK, "+ web: pool: {blue: 100, green: 0}"},
+		{"admin", `"service": "none", "shares": {"green": 5}`, http.StatusNotFound, "none"},
+		{"admin", `"shares": {"green": 5}`, http.StatusBadRequest, "are required"},
 		{"admin", `"service": "web", "shares": {}`, http.StatusBadRequest, "are required"},
 	} {
 		status, body := s.send(s.url, tc.user, "POST /v1/services/shares", "{"+tc.body+"}")
