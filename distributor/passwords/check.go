@@ -77,7 +77,7 @@ func (c *Checker) CheckFor(client netip.Addr, u *Users, name, password string, d
 	d := c.digest(who.hash, name, password)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if until, ok := c.known[d]; ok && time.Now().Before(until) {
+	if time.Now().Before(c.known[d]) {
 		return Good, nil
 	}
 	k := c.running[d]

@@ -259,20 +259,26 @@ func TestAuthenticationOfGRPC(t *testing.T) {
 	t.Parallel()
 	cert, key := certificateFiles(t)
 	login := backend(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("X-Token") != "good" {
+		switch r.Header.Get("X-Token") {
+		case "good":
+		case "banned":
+			w.WriteHeader(http.StatusForbidden)
+		default:
 			http.Redirect(w, r, "/login", http.StatusFound)
 		}
 	})
 	_, at := serve(t, fmt.Sprintf(`{distributor: {threads: 1, socket: ''}, timeouts: {drain: 2s},
 		listeners: [{address: 127.0.0.1, port: PORT, protocol: https, certificates: [{cert: %s, key: %s}]}],
 		pools: [{name: app, protocol: h2c, port: %s, real_servers: [127.0.0.1]}, {name: login, port: %s, real_servers: [127.0.0.1]}],
-		routes: [{header: x-token, pool: app, forward_auth: {pool: login, uri: /}}, {pool: app, basic_auth: %s}]}`, cert, key, grpcServer(t), login, users(t)))
+		routes: [{header: x-token, pool: app, forward_auth: {pool: login, uri: /, sign_in: /in}}, {pool: app, basic_auth: %s}]}`,
+		cert, key, grpcServer(t), login, users(t)))
 	for _, x := range []struct {
 		fields []string
 		want   codes.Code
 	}{
 		{nil, codes.Unauthenticated}, {[]string{"authorization", "Basic Ym9iOmJ1aWxkZXI="}, codes.OK},
 		{[]string{"x-token", "bad"}, codes.Unauthenticated}, {[]string{"x-token", "good"}, codes.OK},
+		{[]string{"x-token", "banned"}, codes.PermissionDenied},
 	} {
 		if got := callGRPC(t, at, x.fields...); got.Code() != x.want {
 			t.Errorf("%v: got %v", x.fields, got)
@@ -336,5 +342,26 @@ func TestPoliciesOfAReplicatedSpecification(t *testing.T) {
 		}); res.StatusCode != want {
 			t.Errorf("request %d: got %s, want %d", i, res.Status, want)
 		}
+	}
+}
+
+func TestResponseOfADenial(t *testing.T) {
+	t.Parallel()
+	auth := backend(t, func(w http.ResponseWriter, _ *http.Request) {
+		c, _, _ := http.NewResponseController(w).Hijack()
+		defer c.Close()
+		_, _ = io.WriteString(c, "HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\nDate: yesterday\r\nTrailer: X-Sum\r\nX-Reason: a\r\n"+
+			"Connection: close, X-Hop\r\nX-Hop: a\r\n\r\nno")
+	})
+	_, at := oneLoop(t, ", forward_auth: {pool: auth, uri: /}", localPool("auth", auth, ""),
+		"{path: /open, forward_auth: false, answer: 204}, {answer: 200}")
+	got := rawExchange(t, at, "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
+	for text, want := range map[string]int{" 403 ": 1, "X-Reason": 1, "Content-Length": 1, "Date": 1, "Trailer": 0, "X-Hop": 0} {
+		if strings.Count(got, text) != want {
+			t.Errorf("want %q %d times in %q", text, want, got)
+		}
+	}
+	if res, _ := fetch(t, plainClient(t), "http://"+at+"/open"); res.StatusCode != 204 {
+		t.Errorf("a route without authentication: got %s", res.Status)
 	}
 }

@@ -119,7 +119,7 @@ func (x *exchange) trusts(name []byte) bool {
 
 // describesClient reports whether only trusted proxies may send a field.
 func (x *exchange) describesClient(name []byte) bool {
-	return isForwardedField(name) || x.listener.ClientHeader != "" && message.Alike(name, x.listener.ClientHeader)
+	return isForwardedField(name) || message.Alike(name, x.listener.ClientHeader)
 }
 
 // filterTrailers removes identity fields, and those that header rules set or remove, from the trailers of a request. Some servers merge

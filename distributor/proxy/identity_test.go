@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
 
@@ -174,6 +176,22 @@ func TestBlockedClientIsClosedOnTCPListener(t *testing.T) {
 		}
 		if (err == nil) != served {
 			t.Errorf("with %s blocked: got %v", blocked, err)
+		}
+	}
+}
+
+func TestOwnClientHeaderOnlyComesFromTrustedProxies(t *testing.T) {
+	x := &exchange{site: &site{identity: &identityFields{restrictsPaths: []bool{false}}}}
+	x.listener = &distconf.Listener{ClientHeader: "x_client"}
+	for _, tc := range []struct {
+		name            string
+		trusted, hidden bool
+	}{{"X_Client", true, false}, {"X_Client", false, true}, {"X.Client", true, true}, {"X-Other", false, false}} {
+		var h message.Header
+		h.Add([]byte(tc.name), []byte("192.0.2.1"), 0)
+		x.trusted = tc.trusted
+		if got := x.hideIdentity(&h, true); got != tc.hidden {
+			t.Errorf("%+v: hidden: %t", tc, got)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (c *client) admissible() bool {
 
 // revoked reports whether the client has lost its access through a revocation list, even if a reload has removed its listener.
 func (c *client) revoked() bool {
-	if c.secure == nil || len(c.secure.chains) == 0 {
+	if c.secure == nil {
 		return false
 	}
 	auth, files := c.listener.config().ClientAuthFor(c.secure.name), c.w.site.files.tls

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/conf/distconf"
 	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
@@ -180,5 +181,46 @@ func TestReloadVerifiesServersAgain(t *testing.T) {
 	reloadAt(t, p, at, file)
 	if got := getOn(c, "/"); !strings.HasPrefix(got, "502") {
 		t.Errorf("got %s from a server that the new file does not trust", got)
+	}
+}
+
+// A certificate has several chains if its issuer is cross-signed.
+func TestClientsWithSeveralChains(t *testing.T) {
+	staff, others, unknown := newAuthority(t, "staff"), newAuthority(t, "others"), newAuthority(t, "unknown")
+	auth := distconf.ClientAuth{CA: filetest.Temp(t, "ca.pem", filetest.Read(t, staff.file)+filetest.Read(t, others.file)),
+		CRL: filetest.Temp(t, "crl.pem", revocationList(t, staff, 666))}
+	read, err := followFiles(func() (*clientAuthorities, error) { return readClientAuthorities(auth) }, auth.CA, auth.CRL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &site{file: &distconf.File{Listeners: []distconf.Listener{{ClientAuth: &auth}}},
+		files: &files{tls: &siteTLS{clientCAs: map[[2]string]*followed[*clientAuthorities]{{auth.CA, auth.CRL}: read}}}}
+	clientWith := func(chains ...[]*x509.Certificate) *client {
+		return &client{w: &worker{site: s}, listener: &listener{site: s}, secure: &hello{chains: chains}}
+	}
+	chain := func(ca *authority, serial int64, lifetime time.Duration) []*x509.Certificate {
+		return []*x509.Certificate{clientCertificate(t, ca, serial, lifetime).Leaf, ca.Leaf}
+	}
+	revoked, long, short := chain(staff, 666, time.Hour), chain(others, 1, 10*time.Minute), chain(staff, 2, time.Minute)
+	if got := s.files.tls.authorities(&auth).validUntil([][]*x509.Certificate{long, short}); !got.Equal(long[0].NotAfter) {
+		t.Errorf("valid until %s, want the end of the longer chain", got)
+	}
+	if clientWith(chain(staff, 3, -time.Minute)).verifyCertificate() {
+		t.Error("an expired certificate passes")
+	}
+	removed := clientWith(revoked)
+	removed.w.site = &site{files: &files{tls: new(siteTLS)}}
+	for name, tc := range map[string]struct {
+		client *client
+		want   bool
+	}{
+		"its only chain":              {clientWith(revoked), true},
+		"one of two chains":           {clientWith(revoked, long), false},
+		"authority no longer trusted": {clientWith(chain(unknown, 1, time.Hour)), false},
+		"list no longer in use":       {removed, false},
+	} {
+		if got := tc.client.revoked(); got != tc.want {
+			t.Errorf("%s: revoked: %t", name, got)
+		}
 	}
 }

@@ -199,7 +199,7 @@ func (g *guards) respells(t *Table, r *Request, path []byte, route int) bool {
 		return false
 	}
 	for _, spelling := range r.spellings(path) {
-		if g.evades(t, r, candidates, spelling, route) || (excludes && g.evadesExclusion(t, r, spelling, route)) {
+		if g.evades(t, r, candidates, spelling, route) || g.evadesExclusion(t, r, spelling, route) {
 			return true
 		}
 	}

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"fmt"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -35,7 +36,7 @@ func parseSite(t *testing.T, listeners, pools, routes string) *distconf.File {
 }
 
 // expect checks outcomes, which are separated by commas. Each has the form "[WORD ...] OUTCOME". A word is a path, :PORT, a client
-// address, host=NAME, sni=NAME, cert or notls. An outcome is a pool, with +auth or +limit if it has that, or a status.
+// address, host=NAME, sni=NAME, cert, nocert or notls. An outcome is a pool, with +auth or +limit if it has that, or a status.
 func expect(t *testing.T, f *distconf.File, outcomes string) {
 	t.Helper()
 	table := New(f)
@@ -81,6 +82,8 @@ func requestOf(f *distconf.File, words []string) *Request {
 			r.ServerName = []byte(value)
 		case w == "cert":
 			r.Certificate = presented(true)
+		case w == "nocert":
+			r.Certificate = nil
 		case w == "notls":
 			r.WithoutTLS = true
 		default:
@@ -125,6 +128,15 @@ func TestNoWayAroundARestriction(t *testing.T) {
 			":443 host=admin.test 403, :443 host=admin.test cert app, :443 app"},
 		{both, "{path: /api, basic_auth: u, pool: admin}, {basic_auth: u, pool: app}", "/API app+auth"},
 		{both, "{path: /api, basic_auth: admins, pool: app}, {basic_auth: u, pool: app}", "/API 400"},
+		{both, "{path: /x, answer: 403}, {path: /Login, pool: app}, {path: /login, rate_limit: 1/m, pool: app}", "/Login app"},
+		{both, "{path: /x, answer: 403}, {path: /Admin, pool: app}, {path: /admin, basic_auth: u, pool: admin}", "/Admin app"},
+		{both, "{path: /a, pool: app}, {path: /b, answer: 204}", "/a/%252e%252e/x 400, /b/%252e%252e/x 204, /c/%252e%252e/x 404"},
+		{both, "{not: {path: /Admin}, pool: app}", "/admin 400, /Admin 404"},
+		{both, "{server_name_regexp: '^admin[.]', basic_auth: u, pool: app}" + rest, ":443 sni=www.test host=admin.test 421"},
+		{both, "{server_name: admin.test, path: {regexp: '/$'}, answer: 403}" + rest, ":443 host=admin.test /a/ 421"},
+		{both, "{server_name: admin.test, basic_auth: u, pool: app}, {listener: 80, pool: app}", ":80 host=admin.test app"},
+		{httpsListener + ", {address: 127.0.0.1, port: 444, protocol: https, " + staffOnly, "{listener: 443, path: /own, pool: app}" + rest,
+			":443 host=admin.test /own app, :443 host=admin.test /.well-known/acme-challenge/a-1 403, :443 host=admin.test nocert 403"},
 		{both, "{not: {path: /admin}, pool: app}", "/admin 404, /Admin 400, /About app"},
 		{both, "{not: {path: /Admin}, pool: app}, {basic_auth: u, pool: app}", "/admin 400, /Admin app+auth"},
 		{both, "{not: {path: /static}, pool: app}, {pool: admin}", "/Static app"},
@@ -151,5 +163,57 @@ func TestNoWayAroundARestriction(t *testing.T) {
 			}
 			expect(t, f, row.outcomes)
 		})
+	}
+}
+
+func TestListenersWithoutRestrictionsHaveNoGuards(t *testing.T) {
+	both := plainListener + ", " + httpsListener
+	for _, row := range []struct{ listeners, routes string }{
+		{both, "{path: /a, pool: app}"},
+		{both, "{host: admin.test, basic_auth: u, pool: app}"},
+		{both, "{alpn: h2, path: /admin, answer: 403}"},
+		{both, "{listener: 443, not: {path: /admin}, pool: app}"},
+		{both, "{not: {host: admin.test}, pool: app}"},
+		{both, "{not: {path: /up}, redirect: /up}"},
+		{"{address: 127.0.0.1, port: 80, basic_auth: u}", "{path: /a, pool: app}"},
+		{tcpListener + ", {address: 127.0.0.1, port: 444, protocol: https, " + staffOnly, "{pool: app}"},
+	} {
+		if New(parseSite(t, row.listeners, threePools, row.routes)).guards[0] != nil {
+			t.Errorf("%s: the first listener has guards", row.routes)
+		}
+	}
+}
+
+// Most requests must not pay for the restrictions of others.
+func TestOnlyDoubtfulRequestsAreRespelled(t *testing.T) {
+	listeners := httpsListener + ", {address: 127.0.0.1, port: 444, protocol: https, " + staffOnly
+	const rest = ", {pool: app}"
+	for _, row := range []struct{ routes, request string }{
+		{"{path: /admin, answer: 403}" + rest, "/about"},
+		{"{path: /admin, answer: 403}" + rest, "/a//b"},
+		{"{path: /About, pool: app}, {path: /admin, answer: 403}", "/About"},
+		{"{path: /admin, answer: 403}, {not: {host: a.test}, pool: app}", "/about"},
+		{"{server_name: a.test, answer: 403}" + rest, "sni=www.test /about"},
+		{"{pool: app}", "sni=other.test /about"},
+	} {
+		f := parseSite(t, listeners, threePools, row.routes)
+		r := requestOf(f, strings.Fields(row.request))
+		if i, why := New(f).Match(r); i < 0 || r.canonical[0] != nil {
+			t.Errorf("%s with %s: route %d, %s, respelled as %q", row.request, row.routes, i, why, r.canonical[0])
+		}
+	}
+}
+
+func TestSpellings(t *testing.T) {
+	for path, want := range map[string]string{"/": "[/]", "/A": "[/a]", "/A/": "[/a/ /a]"} {
+		if got := fmt.Sprintf("%s", new(Request).spellings([]byte(path))); got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
+}
+
+func TestAsteriskIsNoChallenge(t *testing.T) {
+	if isChallenge([]byte("*")) {
+		t.Error("OPTIONS * needs no certificate")
 	}
 }

@@ -161,3 +161,23 @@ func TestDigestOfUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestScopes(t *testing.T) {
+	deployer := &User{Role: Deployer, Scope: []string{"web", "pool=blue", "pool="}}
+	writer, operator := &User{Role: SourceWriter, Scope: []string{"consul"}}, &User{Role: Operator}
+	for name, tc := range map[string]struct{ got, want bool }{
+		"listed service":             {deployer.CoversService("web"), true},
+		"service without pools":      {deployer.CoversService("db"), false},
+		"service with an empty pool": {deployer.CoversService("db", ""), false},
+		"listed pool":                {deployer.CoversService("db", "blue"), true},
+		"one of two pools":           {deployer.CoversService("db", "blue", "green"), false},
+		"service of an operator":     {operator.CoversService("db"), true},
+		"listed source":              {writer.CoversSource("consul"), true},
+		"other source":               {writer.CoversSource("nomad"), false},
+		"source of an operator":      {operator.CoversSource("nomad"), true},
+	} {
+		if tc.got != tc.want {
+			t.Errorf("%s: covered: %t", name, tc.got)
+		}
+	}
+}

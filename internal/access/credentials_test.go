@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -58,6 +60,8 @@ func TestAuthenticate(t *testing.T) {
 		"certificate of a token's user": {tokens, "", true, "only a line without a token admits"},
 		"certificate and token":         {tokens + "admin ci\n", newToken, true, "viewer ci"},
 		"certificate":                   {tokens + "operator ci\n", "", true, "operator ci"},
+		"certificate of another user":   {"admin root\n", "", true, "is not a user"},
+		"no credentials":                {"admin ci\n", "", false, "a token or a client certificate"},
 		"expired token":                 {"admin ci " + oldToken + " expires 2020-01-01", oldToken, false, "expired at 2020-01-01"},
 		"expired line of a certificate": {"admin ci expires 2020-01-01", "", true, "expired at 2020-01-01"},
 		"next to an invalid line":       {"operator Carol Smith\n" + tokens, oldToken, false, "admin ci"},
@@ -169,6 +173,41 @@ func TestReport(t *testing.T) {
 		}
 		if warnings, _, err := Check(f); err == nil && len(warnings) == 0 {
 			t.Errorf("%s: Check reports nothing", name)
+		}
+	}
+}
+
+func TestNameMustBelongToTheToken(t *testing.T) {
+	f, _ := newFiles(t, "viewer ci "+oldToken+"\nadmin root "+newToken, new(x509.Certificate))
+	for name, want := range map[string]bool{"ci": true, "root": false} {
+		r := httptest.NewRequest("GET", "/", nil)
+		r.SetBasicAuth(name, oldToken)
+		if u, err := NewCredentials(f).Current().Authenticate(r); (err == nil) != want {
+			t.Errorf("%s: got %v, %v", name, u, err)
+		}
+	}
+}
+
+func TestConnectionOutlastsItsCertificate(t *testing.T) {
+	f, cert := newFiles(t, "admin ci", &x509.Certificate{Subject: pkix.Name{CommonName: "ci"}})
+	r := &http.Request{TLS: &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{cert}}}}
+	for after, want := range map[time.Duration]bool{0: true, time.Second: false} {
+		if _, got := NewCredentials(f).Current().certifiedName(r, cert.NotAfter.Add(after)); got != want {
+			t.Errorf("%s after its end: verified: %t", after, got)
+		}
+	}
+}
+
+func TestErrorsForUnknownTokens(t *testing.T) {
+	l := &Loaded{errUsers: os.ErrPermission}
+	for token, generated := range map[string]bool{oldToken: false, tokenPrefix + oldToken: true} {
+		_, err := l.Authenticate(&http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}})
+		unknown, ok := errors.AsType[*UnknownError](err)
+		if !ok || !strings.Contains(err.Error(), "cannot be read") {
+			t.Fatalf("%s: got %v", token, err)
+		}
+		if (unknown.fingerprint != "") != generated {
+			t.Errorf("%s has the fingerprint %q", token, unknown.fingerprint)
 		}
 	}
 }
