@@ -155,6 +155,12 @@ func TestDivideShares(t *testing.T) {
 		{"a failed pool", "scheduler: wrr, pool: {blue: 95, green: 5}", 1, 2, func(w []uint32) { w[0] = 0 }, []uint32{0, 10, 10}},
 		{"share 0 never takes over", "pool: {blue: 100, green: 0}", 1, 1, func(w []uint32) { w[0] = 0 }, []uint32{0, 0}},
 		{"verdicts from before the change", "pool: {blue: 0, green: 100}", 1, 1, func(w []uint32) { w[0], w[1] = 1, 0 }, []uint32{1, 0}},
+		{"share 0 ends once another pool serves", "pool: {blue: 0, green: 100}", 1, 1, func(w []uint32) { w[0] = 1 }, []uint32{0, 10}},
+		{"a backup keeps its weight", "scheduler: wrr, pool: {blue: 50, green: 50}, members: [{name: blue0002, backup: true}]", 2, 1, nil,
+			[]uint32{1, 10, 1}},
+		{"mh has no place in a cycle", "scheduler: mh, pool: {blue: 50, green: 50}", 2, 1, func(w []uint32) { w[0] = 5 }, []uint32{1, 2, 3}},
+		{"the heaviest member limits mh", "scheduler: mh, pool: {blue: 99, green: 1}, members: [{name: blue0001, weight: 3}]", 2, 1, nil,
+			[]uint32{63, 21, 1}},
 		{"mh has 6 bits", "scheduler: mh, pool: {blue: 99, green: 1}", 1, 1, nil, []uint32{63, 1}},
 	} {
 		if tc.change == nil {
@@ -219,5 +225,42 @@ func BenchmarkChangeOf1000Members(b *testing.B) {
 				b.ReportMetric(float64(len(plan.Diff((&Table{Spec: specs[1]}).Wanted(), have, nil).Ops)), "changes")
 			}
 		})
+	}
+}
+
+func TestCyclesThatAreTried(t *testing.T) {
+	division := func(scheduler string, members int) *division {
+		svc := &withPools(t, "pool: {blue: 50, green: 50}, scheduler: "+scheduler, members, members).Services[0]
+		return newDivision(svc, slices.Repeat([]uint32{1}, 2*members))
+	}
+	for members, want := range map[int]int{1: 2 * mhMaxWeight, 250: mhSlots} {
+		if got := slices.Max(division("mh", members).cycles()); got != want {
+			t.Errorf("mh with %d members in each pool: the longest cycle is %d, want %d", members, got, want)
+		}
+	}
+	if cycles := division("wrr", 20).cycles(); !slices.IsSorted(cycles) {
+		t.Errorf("wrr tries the cycles that fill the table of mh: %v", cycles)
+	}
+	if e := division("mh", 1).apportion(2, make([]uint32, 2)); e > exact {
+		t.Errorf("a short and exact cycle of mh has the error %g", e)
+	}
+}
+
+func TestFillReturnsTheLargestErrorOfAMember(t *testing.T) {
+	for _, tc := range []struct {
+		weights []uint32
+		whole   int64
+		want    float64
+	}{
+		{[]uint32{1, 3}, 8, 2.0 / 3}, // both get the limit of 2
+		{[]uint32{1, 1}, 3, 1.0 / 3}, // 2 and 1
+	} {
+		d, p := &division{weights: tc.weights, limit: 2}, new(portionedPool)
+		for j, w := range tc.weights {
+			p.members, p.sum = append(p.members, j), p.sum+int64(w)
+		}
+		if _, got := d.fill(p, tc.whole, make([]uint32, len(tc.weights))); math.Abs(got-tc.want) > exact {
+			t.Errorf("%v in %d: got %g, want %g", tc.weights, tc.whole, got, tc.want)
+		}
 	}
 }

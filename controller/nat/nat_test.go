@@ -166,3 +166,19 @@ func TestAddsIPv6(t *testing.T) {
 		t.Error("only the first service with NAT for IPv6 counts")
 	}
 }
+
+// Each lookup is a request to the kernel, and the settings are needed for every pass.
+func TestKnownRoutesAreOnlyLookedUpForARefresh(t *testing.T) {
+	lookups := 0
+	s := NewSettings(Open(Options{Sysctls: kernel()}), func(netip.Addr) hostaddr.Path { lookups++; return onLink })
+	s.SetFile(file(t, "", "", service4))
+	for i, step := range []struct {
+		refresh bool
+		want    int
+	}{{false, 1}, {false, 1}, {true, 2}} {
+		s.Needed(nil, step.refresh)
+		if lookups != step.want {
+			t.Errorf("step %d: %d lookups, want %d", i, lookups, step.want)
+		}
+	}
+}

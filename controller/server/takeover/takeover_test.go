@@ -201,3 +201,14 @@ func TestTrackersAndHooks(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestIsStandby(t *testing.T) {
+	f := parse(t, "director: {interface: eth0}\nvips: [192.0.2.10]\nservices: [{address: 192.0.2.20, port: 80, real_servers: [10.0.0.11]}]")
+	f.Cluster = parse(t, fmt.Sprintf(pair, "")).Cluster
+	for own, want := range map[string]bool{"192.0.2.1/24": true, "192.0.2.10/32": false, "192.0.2.20/32": false} {
+		n := &network{addresses: []address{{Prefix: netip.MustParsePrefix(own), link: "eth0"}}}
+		if got := n.isStandby(f); got != want {
+			t.Errorf("with %s: got %t, want %t", own, got, want)
+		}
+	}
+}

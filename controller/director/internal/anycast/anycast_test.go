@@ -4,7 +4,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/drover-lb/drover/api/directorstatus"
 	"github.com/drover-lb/drover/api/spec"
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -37,5 +39,21 @@ func TestConditions(t *testing.T) {
 				t.Errorf("answers %t, healthy %t", a, h)
 			}
 		})
+	}
+}
+
+// A director can be active for its other VIPs while it serves no anycast VIP.
+func TestOnlyTheAnycastGroupCountsAsServed(t *testing.T) {
+	for _, tc := range []struct {
+		group, role string
+		want        bool
+	}{
+		{controller.AnycastGroup, "active", true},
+		{controller.AnycastGroup, "standby", false},
+		{spec.DefaultGroup, "active", false},
+	} {
+		if got := isActiveAnycast(directorstatus.GroupStatus{Group: tc.group, Role: tc.role}); got != tc.want {
+			t.Errorf("%s in group %s: got %t", tc.role, tc.group, got)
+		}
 	}
 }
