@@ -21,6 +21,14 @@ type MemberSettings struct {
 	Drain        Drain
 }
 
+// EffectiveWeight returns the weight of the member if its agent announces a weight. The share of its pool does not affect it.
+func (m MemberSettings) EffectiveWeight(announced uint32) uint32 {
+	if m.HasWeight {
+		return m.Weight
+	}
+	return announced
+}
+
 type rawMember struct {
 	Name           conf.Value        `yaml:"name"`
 	Weight         conf.Value        `yaml:"weight"`

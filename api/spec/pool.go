@@ -130,10 +130,7 @@ func (s *Service) addMembers(members []Member, closedBy map[string][]string) {
 			d.Name = to.Addr.String()
 		}
 		names[d.Name] = true
-		d.Weight, d.Upper, d.Lower = m.Weight, own.Upper, own.Lower
-		if own.HasWeight {
-			d.Weight = own.Weight
-		}
+		d.Weight, d.Upper, d.Lower = own.EffectiveWeight(m.Weight), own.Upper, own.Lower
 		if share, ok := s.ShareOf(&d); ok && share.Percent == 0 {
 			d.Weight, d.ZeroShare = 0, d.Weight > 0
 		}

@@ -326,7 +326,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	} else if why := whyInReserve(svc, r, &d, &verdict); why != nil {
 		d.Reasons = append(d.Reasons, *why)
 	} else {
-		d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member, hasOwnZeroWeight(svc, r))...)
+		d.Reasons = append(d.Reasons, whyWithoutWeight(s, svc, r, &d, a, member)...)
 	}
 	if a != nil {
 		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
@@ -434,7 +434,8 @@ func (v *view) isReplica(svc *spec.Service, r *spec.RealServer) bool {
 // whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is
 // the agent at its address, or nil; member is set if the server is in the service through that agent's pool; byAgent is set if it has
 // weight 0, and no setting of the service overrides that agent's.
-func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, member, byAgent bool) []api.Reason {
+func whyWithoutWeight(s *api.Service, svc *spec.Service, r *spec.RealServer, d *api.Server, a *agentView, member bool) []api.Reason {
+	zeroAsMember := member && r.Weight == 0 && svc.Member(r.Name).EffectiveWeight(a.agent.Weight) == 0
 	how := ""
 	switch {
 	case d.Drain == nil || (!r.Drain.On && d.State != admin.Draining):
@@ -454,10 +455,10 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"),
 			Change: fmt.Sprintf("drover server undrain %s %s", quoting.Shell(s.Name), quoting.Shell(d.Name))}}
-	case member && byAgent && a.agent.Weight == 0:
+	case zeroAsMember && !svc.Member(r.Name).HasWeight:
 		return []api.Reason{{Source: "agent", Text: "its agent announces weight 0, and it " + cmp.Or(how, "gets no new connections"),
 			Change: fmt.Sprintf("drover server edit -w 1 %s %s, or raise weight in the file of its agent", quoting.Shell(s.Name), a.name)}}
-	case member && !byAgent && r.Weight == 0: // an undrain would not change that
+	case zeroAsMember: // an undrain would not change that
 		return []api.Reason{{Source: "specification", Text: "has weight 0, and " + cmp.Or(how, "gets no new connections"),
 			Change: fmt.Sprintf("drover server edit -w 1 %s %s", quoting.Shell(s.Name), a.name)}}
 	case r.Weight == 0:
@@ -630,9 +631,4 @@ func (v *view) adaptive(svc *spec.Service, r *spec.RealServer) *api.Adaptive {
 		return nil
 	}
 	return &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
-}
-
-// hasOwnZeroWeight reports whether a member has weight 0 from its agent, and not from the specification.
-func hasOwnZeroWeight(svc *spec.Service, member *spec.RealServer) bool {
-	return member.Weight == 0 && !svc.Member(member.Name).HasWeight
 }

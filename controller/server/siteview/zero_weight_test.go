@@ -21,7 +21,8 @@ func TestAdviceForWeight0(t *testing.T) {
 		{"by its agent", true, true, "drover server edit -w 1 web web1, or raise weight"},
 	} {
 		a := &agentView{name: "web1", agent: new(gossip.Agent)}
-		got := whyWithoutWeight(&api.Service{Name: "web"}, new(spec.RealServer), &api.Server{Name: "web1"}, a, tc.member, tc.byAgent)
+		svc := &spec.Service{Members: []spec.MemberSettings{{Name: "web1", HasWeight: !tc.byAgent}}}
+		got := whyWithoutWeight(&api.Service{Name: "web"}, svc, &spec.RealServer{Name: "web1"}, &api.Server{Name: "web1"}, a, tc.member)
 		if len(got) != 1 || !strings.HasPrefix(got[0].Change, tc.want) {
 			t.Errorf("%s: %+v", tc.name, got)
 		}
