@@ -72,3 +72,22 @@ func TestOneAttemptOnEachDirector(t *testing.T) {
 		t.Error("a director still waits for a delivery")
 	}
 }
+
+func TestStreakBeginsAgainAfterASignThatTheSinkWorks(t *testing.T) {
+	began := time.Now()
+	s, now := streak{began, began}, began.Add(time.Minute)
+	s.add(now, began.Add(time.Second))
+	if !s.first.Equal(now) {
+		t.Errorf("the streak began %s ago", now.Sub(s.first))
+	}
+}
+
+func TestOnlyAnOpenOutageHasTheShortPause(t *testing.T) {
+	began := time.Now()
+	for ended, want := range map[time.Time]bool{{}: true, began: false} {
+		b, in := backoff{own: streak{began, began}, pause: maxPause}, &incident{Severity: problem.Critical, Ended: ended}
+		if got := b.permits(in, began.Add(maxOutagePause), time.Time{}, 0); got != want {
+			t.Errorf("open: %t; permitted: %t", in.IsOpen(), got)
+		}
+	}
+}

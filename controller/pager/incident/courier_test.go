@@ -474,3 +474,41 @@ func TestOnlyFurtherAttemptsAreRequeued(t *testing.T) {
 		t.Errorf("got %+v", s.sent)
 	}
 }
+
+func TestOnlyAnAcceptedBeginningConfirmsAnIncident(t *testing.T) {
+	now := time.Now()
+	for _, tc := range []struct {
+		ended           time.Time
+		tentative, want bool
+	}{{time.Time{}, true, false}, {now, true, true}, {now, false, false}} {
+		d := newDesk("d1", nil)
+		d.courier.finished("a", incident{Key: "k", Ended: tc.ended, Tentative: tc.tentative}, notify.Accepted, now)
+		if got := d.ledger.incidents["k"].Tentative; got != tc.want {
+			t.Errorf("%+v: tentative: %t", tc, got)
+		}
+	}
+}
+
+// oneEvent is a queue with an event.
+type oneEvent struct {
+	Sinks
+	event notify.Event
+}
+
+func (q *oneEvent) RetainIncidents(_ string, keep func(*notify.Event) bool) { keep(&q.event) }
+
+func TestQueuedMessagesThatAreStillNeeded(t *testing.T) {
+	now := time.Now()
+	for name, in := range map[string]incident{
+		"a beginning whose end is held": {Key: "k", Ended: now, Message: 2},
+		"another director has delivered an end that this recipient lacks": {Key: "k", Ended: now.Add(-maxHeld), Message: 1,
+			Delivered: []string{"a"}, Receipts: []receipt{{Sink: "a", Director: "d1", Open: true}}},
+	} {
+		d := newDesk("d1", &oneEvent{event: notify.Event{Key: "k", Mark: incident{Key: "k", Message: 1}}})
+		d.restored, d.ledger.incidents["k"] = now, &in
+		d.courier.beginnings = make(map[string][]receipt)
+		if !d.courier.dropObsolete("a", now, d)[1] {
+			t.Errorf("%s: dropped", name)
+		}
+	}
+}

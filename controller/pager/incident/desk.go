@@ -145,7 +145,7 @@ func (d *desk) delay(sink string, in *incident) time.Duration {
 // holds implements [schedule].
 func (d *desk) holds(in *incident, now time.Time) bool {
 	starting := now.Sub(d.restored) < maxHeldAtStart
-	mayWait := !in.IsOpen() && now.Sub(in.Ended) < maxHeld
+	mayWait := now.Sub(in.Ended) < maxHeld // false while it is open
 	return mayWait && (starting || d.tracker.hasReturned(in))
 }
 

@@ -445,3 +445,22 @@ func TestReplacedServerOnlyLosesItsOwnIncident(t *testing.T) {
 	s.run(10, down("mx1"), down("mx2"), problem.ServerFails.New(problem.Details{Service: "mail", Server: "mx1"}))
 	s.expect("d1 open host/mx2", "d1 open partial-outage/service/mail")
 }
+
+func TestOnlyTheLossOfAPortIsWatchedAtThatPort(t *testing.T) {
+	for whole, want := range map[bool]uint16{true: 80, false: 0} {
+		e := outageEntry(problem.ClientsFailing, problem.Problem{VIP: sampleVIP, Port: 80, WholePort: whole}, 0)
+		if w := new(inventory).watchOf(&e.finding, nil); w.Port != want {
+			t.Errorf("%s: watched at port %d", e.key, w.Port)
+		}
+	}
+}
+
+func TestOnlyAClientOfItsPortEndsTheLossOfAPort(t *testing.T) {
+	clients := clientwatch.Recovery{Served: []clientwatch.Served{{VIP: netip.MustParseAddr(sampleVIP), Port: 80}}}
+	v := &inventory{Site: &Site{Clients: func() clientwatch.Recovery { return clients }}}
+	for port, want := range map[uint16]bool{80: true, 443: false} {
+		if got := v.disproves(problem.ClientsFailing.Code, &watch{VIP: sampleVIP, Port: port}); got != want {
+			t.Errorf("port %d: got %t", port, got)
+		}
+	}
+}

@@ -123,3 +123,40 @@ func TestOneServerOfAServiceIsACandidate(t *testing.T) {
 		t.Errorf("got %d candidates, want the outage and the last server", len(got))
 	}
 }
+
+// failedServer returns the entry of web1 in a service.
+func failedServer(service string) *entry {
+	p := problem.ServerDown.New(problem.Details{Service: service, Server: "web1"})
+	return &entry{finding: finding{Problem: p, id: serverID(&p) + " in " + objectOf(&p), key: "host/web1", subject: "web1"}}
+}
+
+func TestIncidentOfAnEmptyServiceDoesNotCoverItsHosts(t *testing.T) {
+	web := problem.Problem{Service: "web"}
+	lesser := &entry{finding: finding{Problem: problem.PoolDown.New(problem.Details{Service: "web"})}}
+	ofNode := failedServer("web")
+	ofNode.Server = ""
+	for name, tc := range map[string]struct {
+		first, other *entry
+		covers       bool
+	}{
+		"service is down":   {failedServer("web"), outageEntry(problem.ServiceDown, web, 0), false},
+		"some clients fail": {failedServer("web"), outageEntry(problem.ClientsFailing, web, 0), true},
+		"no outage":         {failedServer("web"), lesser, true},
+		"no real server":    {ofNode, outageEntry(problem.ServiceDown, web, 0), true},
+	} {
+		r := newReported(nil)
+		tc.first.incident = new(incident)
+		r.add(tc.first)
+		r.add(tc.other)
+		if got := r.incidentOf(failedServer("mail")) != nil; got != tc.covers {
+			t.Errorf("%s: covered: %t", name, got)
+		}
+	}
+}
+
+func TestVIPSharesAnObjectWithItsServices(t *testing.T) {
+	vip, web := &finding{Problem: problem.Problem{VIP: sampleVIP}}, &finding{Problem: problem.Problem{VIP: sampleVIP, Service: "web"}}
+	if !vip.sharesObject(web) || !web.sharesObject(vip) {
+		t.Errorf("got %t, and the other way %t", vip.sharesObject(web), web.sharesObject(vip))
+	}
+}

@@ -78,3 +78,10 @@ func TestAmbiguousAddressNamesNoHost(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestRepeatedProblemIsOneFinding(t *testing.T) {
+	p := problem.NoRedundancy.New(problem.Details{Service: "web", Subject: problem.ByReboot})
+	if got := (&Site{Problems: []problem.Problem{p, p}}).findings(new(hosts)); len(got) != 1 {
+		t.Errorf("got %d findings", len(got))
+	}
+}

@@ -54,3 +54,9 @@ func TestWaveGrowsFor30Seconds(t *testing.T) {
 		}
 	}
 }
+
+func TestServerCountsOnceForAllOfItsServices(t *testing.T) {
+	if first, further := oncePerServer([]*entry{failedServer("web"), failedServer("mail")}); len(first) != 1 || len(further) != 1 {
+		t.Errorf("%d are first, and %d repeat one", len(first), len(further))
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // version returns an incident that has begun at its revision. state has an o if it is open, and a t if it is tentative.
@@ -131,5 +133,69 @@ func TestRemovedSinkDoesNotOccupyAKeyForever(t *testing.T) {
 		s.run(60, allDown...)
 		s.run(600)
 		s.expect(webFails, webRecovers)
+	}
+}
+
+func TestEndsThatOccupyTheirKey(t *testing.T) {
+	now := time.Now()
+	for name, tc := range map[string]struct {
+		age        time.Duration
+		open, want bool
+	}{
+		"in this evaluation":      {0, false, true},
+		"a sink has it open":      {time.Minute, true, true},
+		"a sink has never got it": {time.Minute, false, false},
+	} {
+		in := &incident{Ended: now.Add(-tc.age), Audience: []string{"a"}, Receipts: []receipt{{Sink: "a", Open: tc.open}}}
+		if got := occupiesKey(in, now); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestDirectorOwesNoEndToTheRecipientsOfOthers(t *testing.T) {
+	if newLedger("d1").owesEnd(&incident{Receipts: []receipt{{Director: "d2", Open: true}}}) {
+		t.Error("d1 owes the end")
+	}
+}
+
+func TestEachFailoverRepeatsTheOutagesOfOthersOnce(t *testing.T) {
+	tr, now := newTracker(newLedger("d1")), time.Now()
+	for i, step := range []struct {
+		subject, author string
+		since           time.Duration
+		want            bool
+	}{
+		{"", "d2", 0, false},
+		{problem.ByFailover, "d2", 0, true},
+		{problem.ByFailover, "d2", 0, false},
+		{problem.ByFailover, "d1", time.Minute, false},
+	} {
+		in := &incident{Key: "a", Author: step.author, Severity: problem.Critical}
+		tr.ledger.incidents[in.Key] = in
+		tr.repeatAfterFailover(&Site{Time: now, Problems: []problem.Problem{{Subject: step.subject, Since: now.Add(step.since)}}})
+		if got := in.Message != 0; got != step.want {
+			t.Errorf("step %d: repeated: %t", i, got)
+		}
+	}
+}
+
+func TestOneConfirmedCopyConfirmsAnIncident(t *testing.T) {
+	l, now := newLedger("d1"), time.Now()
+	l.merge(incident{Key: "a", Opened: now, Revision: 2, Tentative: true}, now)
+	l.merge(incident{Key: "a", Opened: now, Revision: 1}, now)
+	if l.incidents["a"].Tentative {
+		t.Error("it is still tentative")
+	}
+}
+
+func TestEndsThatARecipientNeedsExceedTheUsualLimit(t *testing.T) {
+	l, now := newLedger("d1"), time.Now()
+	for i := range maxEnds + 1 {
+		l.merge(incident{Key: fmt.Sprint(i), Ended: now.Add(-time.Hour), Receipts: []receipt{{Sink: "a", Open: true}}}, now)
+	}
+	l.trim(now)
+	if len(l.incidents) != maxEnds+1 {
+		t.Errorf("%d ends stay", len(l.incidents))
 	}
 }

@@ -42,7 +42,7 @@ func (s markingSinks) RetainIncidents(sink string, keep func(*notify.Event) bool
 // AwaitStored returns once the file shows that the beginning in an event may arrive, so that its end is sent even after a kill. A stalled
 // disk delays it by at most maxStoreWait. It ignores other events.
 func AwaitStored(ctx context.Context, e *notify.Event) {
-	if sent, ok := e.Mark.(mark); ok && sent.stored != nil {
+	if sent, _ := e.Mark.(mark); sent.stored != nil {
 		select {
 		case <-sent.stored:
 		case <-time.After(time.Until(e.Time.Add(maxStoreWait))):

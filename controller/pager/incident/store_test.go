@@ -2,6 +2,7 @@ package incident
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func TestIncidentsSurviveARestart(t *testing.T) {
@@ -128,4 +130,28 @@ func TestNothingIsStoredWithoutADirectory(t *testing.T) {
 			return gossip.Incidents{}
 		})
 	})
+}
+
+func TestNothingWaitsWithoutAFile(t *testing.T) {
+	if new(store).requestWrite() != nil {
+		t.Error("a message would wait for a write that never happens")
+	}
+}
+
+func TestPlannedWorkIsStored(t *testing.T) {
+	for _, planned := range []map[string]time.Time{nil, {"a": time.Unix(100, 0)}} {
+		r, err := decodeFile(encodeFile(gossip.Incidents{Planned: planned}))
+		if err != nil || len(r.Planned) != len(planned) {
+			t.Errorf("%v: got %v, %v", planned, r.Planned, err)
+		}
+	}
+}
+
+// Earlier releases read these keys.
+func TestOpenIncidentIsStoredAsSent(t *testing.T) {
+	var list []savedIncident
+	text := encodeFile(gossip.Incidents{List: []incident{{Key: "a", Severity: problem.Critical}}})
+	if err := json.Unmarshal(text, &list); err != nil || !list[0].Sent || list[0].Peak != problem.Critical {
+		t.Errorf("got %s, %v", text, err)
+	}
 }

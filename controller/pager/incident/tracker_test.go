@@ -550,3 +550,25 @@ func TestOnlyAnOutageOfThisReleaseIsAmendedWithItsCause(t *testing.T) {
 		}
 	}
 }
+
+func TestProblemReturnsByItsKeyOrID(t *testing.T) {
+	in := &incident{Key: "a/2", Ended: time.Now()}
+	for _, tc := range []struct {
+		key, id string
+		want    bool
+	}{{"a", "x", true}, {"", "a", true}, {"x", "x", false}} {
+		tr := newTracker(newLedger("d1"))
+		tr.entries[tc.id] = &entry{finding: finding{key: tc.key, id: tc.id}, present: true, first: in.Ended.Add(time.Second)}
+		if got := tr.hasReturned(in); got != tc.want {
+			t.Errorf("%+v: got %t", tc, got)
+		}
+	}
+}
+
+func TestFinishedWorkHasNoOnset(t *testing.T) {
+	tr := newTracker(newLedger("d1"))
+	tr.entries["a"] = &entry{finding: finding{overdue: true}}
+	if got := tr.plannedOnsets(); len(got) != 0 {
+		t.Errorf("got %v", got)
+	}
+}
