@@ -432,8 +432,7 @@ func (v *view) isReplica(svc *spec.Service, r *spec.RealServer) bool {
 }
 
 // whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is
-// the agent at its address, or nil; member is set if the server is in the service through that agent's pool; byAgent is set if it has
-// weight 0, and no setting of the service overrides that agent's.
+// the agent at its address, or nil; member is set if the server is in the service through that agent's pool.
 func whyWithoutWeight(s *api.Service, svc *spec.Service, r *spec.RealServer, d *api.Server, a *agentView, member bool) []api.Reason {
 	zeroAsMember := member && r.Weight == 0 && svc.Member(r.Name).EffectiveWeight(a.agent.Weight) == 0
 	how := ""
