@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,6 +20,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/drover-lb/drover/internal/testutil/nettest"
+	"github.com/drover-lb/drover/internal/testutil/polltest"
 	"github.com/drover-lb/drover/internal/testutil/tooltest"
 )
 
@@ -232,24 +234,38 @@ func requestHTTP2(t *testing.T, at string, fields []string) string {
 	}
 }
 
-// A client that stops in the middle of the TLS handshake is disconnected. Other clients are not affected.
-func TestIncompleteTLSHandshake(t *testing.T) {
-	t.Parallel()
+// stopInHandshake starts a proxy with a request timeout, and a client that stops in the middle of the TLS handshake.
+func stopInHandshake(t *testing.T, timeout string) (p *Proxy, at string, c net.Conn) {
+	t.Helper()
 	cert, key := certificateFiles(t)
-	h := func(w http.ResponseWriter, r *http.Request) {}
-	p, at := serve(t, strings.Replace(fmt.Sprintf(bothPools, cert, key, backend(t, h), "1"), "drain: 2s", "drain: 2s, request: 200ms", 1))
-	c := nettest.Dial(t, at)
-	c.Write([]byte{22, 3, 1}) // the beginning of a record
+	file := fmt.Sprintf(bothPools, cert, key, backend(t, func(http.ResponseWriter, *http.Request) {}), "1")
+	p, at = serve(t, strings.Replace(file, "drain: 2s", "drain: 2s, request: "+timeout, 1))
+	c = nettest.Dial(t, at)
+	if _, err := c.Write([]byte{22, 3, 1}); err != nil { // the beginning of a record
+		t.Fatal(err)
+	}
+	return p, at, c
+}
+
+func TestIncompleteTLSHandshakeEnds(t *testing.T) {
+	t.Parallel()
+	p, _, c := stopInHandshake(t, "200ms")
 	if n, err := c.Read(make([]byte, 1)); n > 0 || err == nil {
 		t.Errorf("got %d bytes and %v, want EOF", n, err)
 	}
+	polltest.Until(t, "one handshake is counted as failed", func() bool { return p.Stats().Read().HandshakesFailed == 1 })
+}
+
+func TestIncompleteTLSHandshakeAffectsNoOtherClient(t *testing.T) {
+	t.Parallel()
+	p, at, _ := stopInHandshake(t, "1m")
 	res, err := http2Client(t).Get("https://" + at)
 	if err != nil {
 		t.Fatal(err)
 	}
-	res.Body.Close()
-	if n := p.Stats().Read().HandshakesFailed; n != 1 {
-		t.Errorf("%d handshakes are counted as failed, want 1", n)
+	_ = res.Body.Close()
+	if n := p.Stats().Read().HandshakesFailed; n != 0 {
+		t.Errorf("%d handshakes are counted as failed, want none", n)
 	}
 }
 
