@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var allLengths = flag.Bool("all-lengths", false, "play every length and side of the cells that need a whole site, instead of those of the seed")
+var allLengths = flag.Bool("all-lengths", false, "play every length and side of the cells that need a whole site")
 
 // forGood is the length of a fault that is never repaired.
 const forGood time.Duration = -1
