@@ -16,13 +16,15 @@ type TradeOff struct {
 	Line     int
 	Pair     Pair
 	Cells    *regexp.Regexp // matches whole names
-	OnlyNew  bool           // it does not apply to an upgraded site
+	Sites    string         // "new" or "upgraded"; "" for both
 	Measure  Measure
 	Worst    float64
 	Relative bool   // Worst is added to the previous value
 	Item     string // words of an item in the changelog's "Before you upgrade"
 	Reason   string
 }
+
+const newSites, upgradedSites = "new", "upgraded"
 
 // Change is a measure of a cell with two releases.
 type Change struct {
@@ -36,7 +38,7 @@ type Change struct {
 // TradeOffs is the content of a file.
 type TradeOffs []TradeOff
 
-// ParseTradeOffs reads lines of the form "PREVIOUS CURRENT; [new ]CELLS; MEASURE [+]WORST; ITEM; REASON". # begins a comment line.
+// ParseTradeOffs reads lines of the form "PREVIOUS CURRENT; [SITES ]CELLS; MEASURE [+]WORST; ITEM; REASON". # begins a comment.
 func ParseTradeOffs(name, text string) (TradeOffs, error) {
 	var list TradeOffs
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
@@ -76,7 +78,12 @@ func parseTradeOff(line string) (t TradeOff, err error) {
 		return t, fmt.Errorf("the worst value (%q) must be a number, in seconds for a delay", limit[1])
 	}
 	t.Relative = strings.HasPrefix(limit[1], "+")
-	fields[1], t.OnlyNew = strings.CutPrefix(fields[1], "new ")
+	if sites, cells, ok := strings.Cut(fields[1], " "); ok {
+		if sites != newSites && sites != upgradedSites {
+			return t, fmt.Errorf("expected %s or %s before the cells, but found %q", newSites, upgradedSites, sites)
+		}
+		t.Sites, fields[1] = sites, cells
+	}
 	t.Cells, err = regexp.Compile("^(?:" + fields[1] + ")$")
 	if err != nil {
 		return t, fmt.Errorf("the cells must be a regular expression: %w", err)
@@ -100,7 +107,7 @@ func (list TradeOffs) Accepting(c Change) *TradeOff {
 
 func (t TradeOff) concerns(c Change) bool {
 	isNamed := t.Measure == c.Measure || t.Measure == c.Measure.kind()
-	hasSite := t.Cells.MatchString(c.Cell) && (!t.OnlyNew || !c.Upgraded)
+	hasSite := t.Cells.MatchString(c.Cell) && (t.Sites == "" || (t.Sites == upgradedSites) == c.Upgraded)
 	return t.Pair == c.Pair && isNamed && hasSite
 }
 

@@ -19,7 +19,8 @@ func parse(t *testing.T, text string) TradeOffs {
 }
 
 func TestAccepting(t *testing.T) {
-	list, pair := parse(t, example+"0.8.0 0.9.0; new c@site; repeats +2; item; why"), Pair{"0.8.0", "0.9.0"}
+	const relative = "0.8.0 0.9.0; new c@site; repeats +2; item; why\n0.8.0 0.9.0; upgraded c@site; repeats +1; item; why"
+	list, pair := parse(t, example+relative), Pair{"0.8.0", "0.9.0"}
 	if got := list[0]; got.Reason != "pauses survive; mostly" {
 		t.Errorf("got %+v", got)
 	}
@@ -36,6 +37,7 @@ func TestAccepting(t *testing.T) {
 		"a worse value":        {Change{pair, "host-b/4s@site", false, ErrorDelay, 5, 15.1}, 0},
 		"the largest increase": {Change{pair, "c@site", false, repeats, 7, 9}, 4},
 		"a larger increase":    {Change{pair, "c@site", false, repeats, 7, 10}, 0},
+		"only for upgrades":    {Change{pair, "c@site", true, repeats, 7, 8}, 5},
 		"not a new site":       {Change{pair, "c@site", true, repeats, 7, 9}, 0},
 	} {
 		line := 0
@@ -56,6 +58,7 @@ func TestInvalidLines(t *testing.T) {
 		"1 2; a; broken; item; why":     "one of the measures",
 		"1 2; a; slow 1; item; why":     "one of the measures",
 		"1 2; a; broken 15s; item; why": "must be a number",
+		"1 2; old a; broken 1; x; why":  "new or upgraded",
 		"1 2; (; broken 1; item; why":   "regular expression",
 	} {
 		_, err := ParseTradeOffs("file", "\n"+line)
