@@ -203,11 +203,13 @@ func (h *host) powerOff() {
 }
 
 func (h *host) closeListeners() {
-	if server := h.server(); server != nil {
-		for _, l := range server.listeners {
+	for _, node := range h.nodes { // with a floating address, a director has the application
+		for _, l := range node.listeners {
 			_ = l.Close()
 		}
-		server.listeners = nil
+		node.listeners = nil
+	}
+	if server := h.server(); server != nil {
 		h.c.traffic.dropSockets(server)
 	}
 }
