@@ -173,6 +173,6 @@ func (s *Site) logout(w http.ResponseWriter, r *http.Request) {
 
 // local reports whether a request comes from this host, so that no other host can read it.
 func local(r *http.Request) bool {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value is no loopback address
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value is not a loopback address
 	return from.Addr().Unmap().IsLoopback()
 }

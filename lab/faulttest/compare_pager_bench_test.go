@@ -33,7 +33,7 @@ const (
 
 	// Alertmanager's default would delay the ends until after a comparison, which would then excuse any key that stays open.
 	defaultGroupInterval, shortGroupInterval = "5m", "5s"
-	// exampleLabels are those of Alertmanager's own example, for its groups and for its inhibit rule.
+	// exampleLabels are the labels that Alertmanager's own example has in its groups and in its inhibit rule.
 	exampleLabels = "[alertname, cluster, service]"
 
 	// alertmanagerConfig has places for what a manual can set.
