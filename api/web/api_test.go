@@ -14,7 +14,12 @@ import (
 func TestRequestsToTheAPI(t *testing.T) {
 	k, _ := testKeys(t)
 	respond := func(status int) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(status)
+			if recorder, _ := w.(*httptest.ResponseRecorder); recorder.Code != status {
+				t.Errorf("%s %s was served after its rejection with %d", r.Method, r.URL, recorder.Code)
+			}
+		})
 	}
 	const api, page, here = http.StatusAccepted, http.StatusNoContent, " https://localhost/v1/x"
 	s, o := site(Options{API: respond(api)}), new(httpconf.Options)

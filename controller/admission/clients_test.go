@@ -102,6 +102,7 @@ func TestRefusedClients(t *testing.T) {
 		{"[2001:db8::10]:22", "2001:db8:2::1", "2001:db8:1:bad::1"},
 		{"192.0.2.1:80", "203.0.113.6", ""}, // not a VIP
 		{"192.0.2.11:80", "203.0.113.6", ""},
+		{"[c000:20a::]:80", "203.0.113.6", ""}, // begins with the bytes of 192.0.2.10
 	} {
 		for want, clients := range map[bool]string{false: tc.admitted, true: tc.refused} {
 			for client := range strings.FieldsSeq(clients) {

@@ -38,7 +38,10 @@ func TestEventsOfBans(t *testing.T) {
 		s.ban(d, root, api.BanRequest{}, "203.0.113.0/24")
 		s.unban(d, root, api.UnbanRequest{}, "198.18.0.0/24")
 		s.expect("after a ban without an end", "[203.0.113.0/24]", d)
-		if want := []string{"root has banned 203.0.113.0/24 for 1m0s", "root has banned 203.0.113.0/24"}; !slices.Equal(s.events, want) {
+		s.unban(d, root, api.UnbanRequest{}, "203.0.113.0/24")
+		want := []string{"root has banned 203.0.113.0/24 for 1m0s", "root has banned 203.0.113.0/24",
+			"root has lifted the ban of 203.0.113.0/24"}
+		if !slices.Equal(s.events, want) {
 			t.Errorf("got %q, want %q", s.events, want)
 		}
 	})

@@ -153,6 +153,14 @@ func TestNextLate(t *testing.T) {
 	}
 }
 
+func TestServerWithASilentAgentIsNotLate(t *testing.T) {
+	x := newScene(t, byDefault, errLate).first
+	x.late, x.silent = true, true
+	if x.nextLate(errSilent) {
+		t.Error("an unanswered probe counts as an overload, although the agent is silent too")
+	}
+}
+
 func TestIsLate(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *scene)

@@ -238,6 +238,9 @@ func TestCyclesThatAreTried(t *testing.T) {
 			t.Errorf("mh with %d members in each pool: the longest cycle is %d, want %d", members, got, want)
 		}
 	}
+	if cycles := division("mh", 500).cycles(); !slices.Contains(cycles, mhSlots/2) {
+		t.Errorf("mh does not try the cycle that fits twice into its table: %v", cycles)
+	}
 	if cycles := division("wrr", 20).cycles(); !slices.IsSorted(cycles) {
 		t.Errorf("wrr tries the cycles that fill the table of mh: %v", cycles)
 	}

@@ -96,6 +96,17 @@ func TestDenialsDoNotExtendABlock(t *testing.T) {
 	}
 }
 
+func TestFailedLoginsUseTheLimitOfTheListener(t *testing.T) {
+	for when, want := range map[charge]bool{never: false, always: true} {
+		x := loginWith("/")
+		x.countFailedLogin(when)
+		x.countFailedLogin(when)
+		if limited := x.logins.take(networkOf(x.address), clock()) > 0; limited != want {
+			t.Errorf("charge %d: the next request to any route is limited: %t", when, limited)
+		}
+	}
+}
+
 func TestOnlyWrongCredentialsUseTheLimitOfTheListener(t *testing.T) {
 	t.Parallel()
 	failing := backend(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/distributor/http2"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/route"
@@ -344,6 +345,44 @@ func TestSilentHostOfAStreamGetsMoreTime(t *testing.T) {
 			t.Errorf("the kernel waits for %s, and the receipt is %+v", got, x.receipt)
 		}
 	})
+}
+
+// A reset ends the other responses, but without it, the request could arrive after its client has got an error.
+func TestSharedConnectionIsOnlyResetAfterALongSilence(t *testing.T) {
+	t.Parallel()
+	for silence, wantReset := range map[time.Duration]bool{12 * time.Second: false, 2 * lossTimeout: true} {
+		port, _, _ := vanishingServer(t, false)
+		p, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c, connect_timeout: 1s"), "{pool: a}")
+		openStream(t, at)
+		onTrip(t, p, func(x *stagedTrip) {
+			link := x.server.links[0]
+			s := &http2Upstream{link: link}
+			s.on = &link.http2Conn
+			x.up, x.dialed = s, x.client.w.Now()-time.Hour
+			x.outlastSilence(silence)
+			if reset := link.conn.Closed(); reset != wantReset {
+				t.Errorf("after %s: the connection is reset: %t", silence, reset)
+			}
+		})
+	}
+}
+
+func TestRequestsThatTheServerOfALinkHasReceived(t *testing.T) {
+	for name, c := range map[string]struct{ queued, awaitsReceipt, answered, want bool }{
+		"it waits for a stream":       {queued: true},
+		"it is not acknowledged":      {awaitsReceipt: true},
+		"it is acknowledged":          {want: true},
+		"it has a response meanwhile": {awaitsReceipt: true, answered: true, want: true},
+	} {
+		s := &http2Upstream{trip: new(roundTrip), queued: c.queued, answered: c.answered}
+		if c.awaitsReceipt {
+			s.trip.receipt.due = time.Second
+		}
+		link := &http2Link{core: new(http2.Conn), opening: []*http2Upstream{s}}
+		if got := link.hasReceivedRequests(); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
 }
 
 // lossTimeoutTo returns TCP_USER_TIMEOUT of this process's connection to a port; 0 if there is none.

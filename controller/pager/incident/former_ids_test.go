@@ -35,6 +35,18 @@ func TestIncidentsOf010KeepTheirKeys(t *testing.T) {
 	s.expect("d1 resolved outage/vip/10.0.0.100")
 }
 
+// Planned work only hides the problems that have no incident.
+func TestIncidentOf010StaysOpenDuringPlannedWork(t *testing.T) {
+	s := newSite(t)
+	s.start(s.d1, []byte(fileOf010))
+	s.start(s.d2, []byte(fileOf010))
+	s.planned = true
+	s.run(600, noMail, down("mx1"))
+	s.expect()
+	s.run(60, noMail)
+	s.expect("d1 resolved host/mx1")
+}
+
 // After a downgrade, release 0.10 finds the problems of an incident by these IDs.
 func TestWatchesHaveTheIDsOf010(t *testing.T) {
 	s := newSite(t)
