@@ -682,3 +682,28 @@ func TestResetsWaitForFirstAgent(t *testing.T) {
 		})
 	}
 }
+
+// After a failure of all directors, only its agent knows the connections of a server. Gossip reports the return of each agent separately.
+func TestResetsWaitForAgentThatSeemsToHaveFailed(t *testing.T) {
+	for uptime, want := range map[time.Duration]bool{time.Second: true, time.Minute: false} {
+		simulate(t, func(s *site) {
+			d := s.director("d1")
+			s.agent("web1", "10.0.0.11", after(0))
+			s.agent("web2", "10.0.0.12", after(0))
+			time.Sleep(uptime)
+			s.net.Split("web2")
+			d.SetRole("default", true, 1)
+			time.Sleep(moveLimit - 2*time.Second)
+			if known, live := len(d.knownAgents()), len(d.agentNodes()); known != 2 || live != 1 {
+				s.t.Fatalf("%d of %d agents are alive", live, known)
+			}
+			if got := d.suppresses("default", vacancyInterval); got != want {
+				s.t.Errorf("takeover %s after the start: resets are suppressed: %t", uptime, got)
+			}
+			time.Sleep(4 * time.Second)
+			if d.suppresses("default", vacancyInterval) {
+				s.t.Errorf("takeover %s after the start: resets are suppressed for longer than %s", uptime, moveLimit)
+			}
+		})
+	}
+}

@@ -29,12 +29,16 @@ func (r *Recall) agentNodes() []node {
 	return slices.DeleteFunc(r.knownAgents(), func(n node) bool { return n.absent })
 }
 
-// mayLackAgents reports whether agents may exist that gossip has not reported yet. Directors only have each other as seeds, so after a
-// failure of all of them, they learn of agents when one of these reconnects. That exchange brings all members, unless the agent has
-// restarted with a director on its host.
+// mayLackAgents reports whether agents may exist that gossip has not reported as alive yet. Directors only have each other as seeds, so
+// after a failure of all of them, they learn of agents when one of these reconnects. That exchange brings all members, unless the agent has
+// restarted with a director on its host. It does not revive those that the director has found unreachable: each must refute that itself.
 func (r *Recall) mayLackAgents() bool {
 	if time.Since(r.started) > moveLimit {
 		return false
+	}
+	agents := r.knownAgents()
+	if slices.ContainsFunc(agents, func(n node) bool { return n.absent }) {
+		return true
 	}
 	members, directorHosts := r.o.Node.Members(), make(map[netip.Addr]bool)
 	for i := range members {
@@ -42,7 +46,7 @@ func (r *Recall) mayLackAgents() bool {
 			directorHosts[members[i].Address.Addr()] = true
 		}
 	}
-	return !slices.ContainsFunc(r.agentNodes(), func(n node) bool {
+	return !slices.ContainsFunc(agents, func(n node) bool {
 		m, ok := r.o.Node.Member(n.name)
 		return ok && !directorHosts[m.Address.Addr()]
 	})
