@@ -24,6 +24,7 @@ type desk struct {
 	peers   map[string]peer
 	sender  string // as of the last evaluation
 	stalled bool
+	served  servedPeriod // as of the last evaluation; empty unless this director was the sender
 	// restored is when the file was read; zero once an evaluation has shown whether its ends are still true.
 	restored time.Time
 }
@@ -34,6 +35,7 @@ func newDesk(self string, sinks Sinks) *desk {
 }
 
 // receive merges the records of the other directors. Those of a director that may be cut off only count while this one may be, too.
+// If a sink on its own host has accepted one, the sender ends it, so that the other sinks never get it.
 func (d *desk) receive(peers map[string]peer, now time.Time) {
 	d.peers = peers
 	for _, name := range slices.Sorted(maps.Keys(peers)) {
@@ -41,6 +43,11 @@ func (d *desk) receive(peers map[string]peer, now time.Time) {
 			if !in.Tentative || d.tracker.vacant {
 				d.ledger.merge(in, now)
 			}
+		}
+	}
+	for _, in := range d.ledger.open() {
+		if in.Author != d.ledger.self && d.served.disproves(in) {
+			d.ledger.dismiss(in, now)
 		}
 	}
 	d.ledger.trim(now)
@@ -57,8 +64,9 @@ func (d *desk) evaluate(s *Site) {
 		}
 	}
 	r := following
+	d.served = servedPeriod{}
 	if d.sender == d.ledger.self {
-		r = sending
+		r, d.served = sending, servedPeriodOf(s)
 	}
 	d.tracker.step(s, r)
 	if !s.Starting {

@@ -103,10 +103,15 @@ func (l *ledger) retract(in *incident, now time.Time) {
 	case !l.owesEnd(in):
 		delete(l.incidents, in.Key)
 	case in.IsOpen():
-		in.Ended, in.Outcome = now, "its director had no contact with an active one"
-		in.Problems, in.Text = nil, ""
-		l.announce(in, now)
+		l.dismiss(in, now)
 	}
+}
+
+// dismiss ends the incident of a director that was cut off, only for the recipients that may have it open.
+func (l *ledger) dismiss(in *incident, now time.Time) {
+	in.Ended, in.Outcome = now, "its director had no contact with an active one"
+	in.Problems, in.Text = nil, ""
+	l.announce(in, now)
 }
 
 // owesEnd reports whether a recipient of this director may have the key of an incident open.

@@ -61,6 +61,7 @@ type site struct {
 	now       time.Time
 	d1, d2    *director
 	active    string
+	since     time.Time           // of active; zero if unknown
 	failed    []string            // nodes
 	left      []string            // members of pools whose agents were stopped
 	forgotten []string            // likewise, after 5 minutes
@@ -112,6 +113,8 @@ func (s *site) cluster(node string) *api.Cluster {
 	_, isolated := s.isolated[node]
 	if isolated {
 		c.Groups[0].Active = ""
+	} else {
+		c.Groups[0].ActiveSince = s.since
 	}
 	c.Members = slices.DeleteFunc(c.Members, func(m api.Member) bool { return slices.Contains(s.forgotten, m.Name) })
 	for i := range c.Members {
