@@ -24,7 +24,6 @@ type desk struct {
 	peers   map[string]peer
 	sender  string // as of the last evaluation
 	stalled bool
-	served  servedPeriod // as of the last evaluation; empty unless this director was the sender
 	// restored is when the file was read; zero once an evaluation has shown whether its ends are still true.
 	restored time.Time
 }
@@ -35,7 +34,6 @@ func newDesk(self string, sinks Sinks) *desk {
 }
 
 // receive merges the records of the other directors. Those of a director that may be cut off only count while this one may be, too.
-// If a sink on its own host has accepted one, the sender ends it, so that the other sinks never get it.
 func (d *desk) receive(peers map[string]peer, now time.Time) {
 	d.peers = peers
 	for _, name := range slices.Sorted(maps.Keys(peers)) {
@@ -43,11 +41,6 @@ func (d *desk) receive(peers map[string]peer, now time.Time) {
 			if !in.Tentative || d.tracker.vacant {
 				d.ledger.merge(in, now)
 			}
-		}
-	}
-	for _, in := range d.ledger.open() {
-		if in.Author != d.ledger.self && d.served.disproves(in) {
-			d.ledger.dismiss(in, now)
 		}
 	}
 	d.ledger.trim(now)
@@ -64,15 +57,17 @@ func (d *desk) evaluate(s *Site) {
 		}
 	}
 	r := following
-	d.served = servedPeriod{}
 	if d.sender == d.ledger.self {
-		r, d.served = sending, servedPeriodOf(s)
+		r = sending
 	}
 	d.tracker.step(s, r)
 	if !s.Starting {
 		d.restored = time.Time{}
 	}
 }
+
+// stall records that the site cannot be evaluated.
+func (d *desk) stall() { d.stalled, d.tracker.served = true, servedSince{} }
 
 // chooseSender returns the director that decides about incidents: the one that is active for the first group, or otherwise the first live
 // one. One that cannot evaluate the site does not count.
@@ -152,9 +147,11 @@ func (d *desk) delay(sink string, in *incident) time.Duration {
 
 // holds implements [schedule].
 func (d *desk) holds(in *incident, now time.Time) bool {
+	if in.IsOpen() {
+		return d.tracker.served.disproves(in, d.sender)
+	}
 	starting := now.Sub(d.restored) < maxHeldAtStart
-	mayWait := now.Sub(in.Ended) < maxHeld // false while it is open
-	return mayWait && (starting || d.tracker.hasReturned(in))
+	return now.Sub(in.Ended) < maxHeld && (starting || d.tracker.hasReturned(in))
 }
 
 // record returns what this director publishes.

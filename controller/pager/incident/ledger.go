@@ -97,7 +97,7 @@ func (l *ledger) end(in *incident, now time.Time) {
 	l.announce(in, now)
 }
 
-// retract forgets a tentative incident. If a recipient of this director may have it open, it ends instead, only for that recipient.
+// retract forgets an incident that this director has opened in isolation. If one of its recipients may have it open, it ends instead.
 func (l *ledger) retract(in *incident, now time.Time) {
 	switch {
 	case !l.owesEnd(in):
@@ -107,7 +107,7 @@ func (l *ledger) retract(in *incident, now time.Time) {
 	}
 }
 
-// dismiss ends the incident of a director that was cut off, only for the recipients that may have it open.
+// dismiss ends the incident of an isolated director, only for the recipients that may have it open.
 func (l *ledger) dismiss(in *incident, now time.Time) {
 	in.Ended, in.Outcome = now, "its director had no contact with an active one"
 	in.Problems, in.Text = nil, ""

@@ -76,7 +76,7 @@ func Retract(e *notify.Event) (retracted bool) {
 	sent.pager.update(func(d *desk) {
 		in := d.ledger.incidents[e.Key]
 		same := in != nil && in.Opened.Equal(Doubtful(e))
-		if same && in.Tentative {
+		if same && (in.Tentative || reportsVacancy(in)) {
 			d.ledger.retract(in, time.Now())
 		}
 		retracted = !same || d.ledger.incidents[e.Key] == nil || e.State != notify.Resolved

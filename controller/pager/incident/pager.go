@@ -117,7 +117,7 @@ func (p *Pager) Evaluate(s *Site) (pending bool) {
 }
 
 // Stall leaves the decisions to another director until the next call of [Pager.Evaluate].
-func (p *Pager) Stall() { p.update(func(d *desk) { d.stalled = true }) }
+func (p *Pager) Stall() { p.update((*desk).stall) }
 
 // DeleteServer ends the incidents about a member of a pool that is gone. It returns its services and pools, and whether there are any
 // such incidents.

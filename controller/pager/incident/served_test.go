@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/api"
+	"github.com/drover-lb/drover/internal/notify"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -29,45 +29,64 @@ func TestVacancyThatOnlyAStandbyHasSeenPagesNoOtherSink(t *testing.T) {
 	s.expect("d1 open outage/vip/10.0.0.100")
 }
 
-func TestVacancyWhileTheActiveDirectorWasPausedPagesAllSinks(t *testing.T) {
+// On a large site, evaluations are up to a minute apart.
+func TestVacancyWaitsForTheNextEvaluationUnlessThatFails(t *testing.T) {
 	s := isolateStandby(t, "d1")
-	s.since = s.now
-	s.run(120)
-	s.expect("d1 open outage/vip/10.0.0.100", "d1 resolved outage/vip/10.0.0.100", "d2 resolved outage/vip/10.0.0.100")
+	s.d1.receive(map[string]peer{"d2": {Incidents: *s.d2.published, alive: true}}, s.now)
+	s.d1.deliver(s.now)
+	s.d1.deliver(s.now.Add(time.Minute))
+	before := len(s.d1.queue)
+	s.d1.stall()
+	s.d1.deliver(s.now.Add(time.Minute))
+	if before != 0 || len(s.d1.queue) != 1 {
+		t.Errorf("%d messages are queued before the failure, and %d after it", before, len(s.d1.queue))
+	}
 }
 
-func TestOwnOutageIsNotDismissed(t *testing.T) {
-	s := newSite(t)
-	s.since = s.now.Add(-time.Hour)
-	s.run(60, vipDown(webVIP))
-	s.run(10)
-	s.expect("d1 open outage/vip/10.0.0.100")
+func TestVacancyWhileTheActiveDirectorWasPausedPagesAllSinks(t *testing.T) {
+	for _, lag := range []time.Duration{0, 30 * time.Second, -30 * time.Second} { // of the clock of d2
+		s := isolateStandby(t, "d1")
+		in := s.d2.ledger.open()[0]
+		s.since, in.Opened = s.now, in.Opened.Add(-lag)
+		s.run(120)
+		s.expect("d1 open outage/vip/10.0.0.100", "d1 resolved outage/vip/10.0.0.100", "d2 resolved outage/vip/10.0.0.100")
+	}
 }
 
-func TestIncidentsThatAServedPeriodDisproves(t *testing.T) {
-	at := func(second int64) time.Time { return time.Unix(second, 0) }
-	vacancy, both := []watch{{Code: problem.VIPDown.Code}, {Code: problem.NoActive.Code}}, []time.Time{at(10), at(5)}
+func TestIncidentsThatServedVIPsDisprove(t *testing.T) {
+	vacancy := []watch{{Code: problem.VIPDown.Code}, {Code: problem.NoActive.Code}}
 	for name, c := range map[string]struct {
-		activeSince []time.Time
-		present     []problem.Problem
-		opened      time.Time
-		watches     []watch
-		want        bool
+		change func(s *Site, in *incident)
+		want   bool
 	}{
-		"all groups were active":     {both, []problem.Problem{certificate}, at(15), vacancy, true},
-		"one became active later":    {both, nil, at(7), vacancy, false},
-		"it is newer than the view":  {both, nil, at(25), vacancy, false},
-		"one has no active director": {[]time.Time{at(10), {}}, nil, at(15), vacancy, false},
-		"there is no group":          {nil, nil, at(15), vacancy, false},
-		"a VIP is not served":        {both, []problem.Problem{vipDown(webVIP)}, at(15), vacancy, false},
-		"it has another problem":     {both, nil, at(15), append(vacancy, watch{Code: problem.ServiceDown.Code}), false},
+		"all VIPs were served":    {func(*Site, *incident) {}, true},
+		"a VIP is not served":     {func(s *Site, _ *incident) { s.Problems = with(nil, vipDown(webVIP)) }, false},
+		"the director starts":     {func(s *Site, _ *incident) { s.Starting = true }, false},
+		"an election has been":    {func(s *Site, _ *incident) { s.Cluster.Groups[0].ActiveSince = s.Time }, false},
+		"it is older":             {func(_ *Site, in *incident) { in.Opened = in.Opened.Add(-time.Hour) }, false},
+		"the sender has begun it": {func(_ *Site, in *incident) { in.Author = "d1" }, false},
+		"it has ended":            {func(_ *Site, in *incident) { in.Problems = nil }, false},
+		"it has another problem":  {func(_ *Site, in *incident) { in.Problems = append(vacancy, watch{Code: problem.PortDown.Code}) }, false},
 	} {
-		s := &Site{Time: at(20), Cluster: new(api.Cluster), Problems: c.present}
-		for _, since := range c.activeSince {
-			s.Cluster.Groups = append(s.Cluster.Groups, api.Group{ActiveSince: since})
-		}
-		if got := servedPeriodOf(s).disproves(&incident{Opened: c.opened, Problems: c.watches}); got != c.want {
+		s := newSite(t)
+		in := &incident{Author: "d2", Opened: s.now.Add(time.Second), Problems: vacancy}
+		evaluation := &Site{Time: s.now.Add(time.Minute), Cluster: s.cluster("d1"), Problems: with(nil, certificate)}
+		c.change(evaluation, in)
+		served := servedSince{s.now}
+		served.observe(evaluation)
+		if got := served.disproves(in, "d1"); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+// Otherwise its director would queue the beginning again, and no longer doubt it.
+func TestRetractEndsAVacancyThatALocalSinkHasAccepted(t *testing.T) {
+	s := isolateStandby(t)
+	queued := *s.d2.ledger.open()[0]
+	queued.Tentative = true
+	retracted := Retract(&notify.Event{Key: queued.Key, State: notify.Open, Mark: mark{incident: queued, pager: &Pager{desk: s.d2.desk}}})
+	if open := s.d2.ledger.open(); !retracted || len(open) > 0 {
+		t.Errorf("got %t, and %d open incidents", retracted, len(open))
 	}
 }

@@ -69,6 +69,7 @@ type tracker struct {
 	doubtful  time.Time            // until when this director may be cut off, or has not caught up yet
 	failover  time.Time            // the last one after which the messages were repeated
 	pending   bool                 // the next evaluation may cause a message
+	served    servedSince
 }
 
 func newTracker(l *ledger) *tracker {
@@ -78,6 +79,7 @@ func newTracker(l *ledger) *tracker {
 // step processes an evaluation.
 func (t *tracker) step(s *Site, r role) {
 	t.pending = false
+	t.served.observe(s)
 	t.attach(s.Time)
 	if s.Starting {
 		t.doubt(s.Time)
@@ -290,10 +292,13 @@ func (t *tracker) end(v *inventory) {
 			changed = changed || !reflect.DeepEqual(w, before)
 			remaining = append(remaining, w)
 		}
-		in.Problems = remaining
-		if len(remaining) == 0 {
+		switch {
+		case len(remaining) == 0 && t.served.disproves(in, t.ledger.self):
+			t.ledger.dismiss(in, v.Time)
+		case len(remaining) == 0:
 			t.ledger.end(in, v.Time)
-		} else if changed {
+		case changed:
+			in.Problems = remaining
 			t.ledger.revise(in, v.Time)
 		}
 	}
