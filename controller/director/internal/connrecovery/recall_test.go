@@ -707,3 +707,21 @@ func TestResetsWaitForAgentThatSeemsToHaveFailed(t *testing.T) {
 		})
 	}
 }
+
+func TestResetsDoNotWaitForAgentThatHasLongBeenAbsent(t *testing.T) {
+	simulate(t, func(s *site) {
+		s.director("d1")
+		s.agent("web1", "10.0.0.11", after(0))
+		s.agent("web2", "10.0.0.12", after(0))
+		time.Sleep(settles)
+		s.net.Split("web2")
+		time.Sleep(time.Minute)
+		d := s.director("d2")
+		time.Sleep(time.Second)
+		d.SetRole("default", true, 1)
+		time.Sleep(settles)
+		if known := len(d.knownAgents()); known != 2 || d.suppresses("default", vacancyInterval) {
+			s.t.Errorf("%d agents are known, or resets are still suppressed", known)
+		}
+	})
+}

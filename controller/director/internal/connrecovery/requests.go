@@ -36,8 +36,8 @@ func (r *Recall) mayLackAgents() bool {
 	if time.Since(r.started) > moveLimit {
 		return false
 	}
-	agents := r.knownAgents()
-	if slices.ContainsFunc(agents, func(n node) bool { return n.absent }) {
+	mayReturn := func(n node) bool { return n.absent && r.o.Node.Absence(n.name) < 2*moveLimit }
+	if slices.ContainsFunc(r.knownAgents(), mayReturn) {
 		return true
 	}
 	members, directorHosts := r.o.Node.Members(), make(map[netip.Addr]bool)
@@ -46,7 +46,7 @@ func (r *Recall) mayLackAgents() bool {
 			directorHosts[members[i].Address.Addr()] = true
 		}
 	}
-	return !slices.ContainsFunc(agents, func(n node) bool {
+	return !slices.ContainsFunc(r.agentNodes(), func(n node) bool {
 		m, ok := r.o.Node.Member(n.name)
 		return ok && !directorHosts[m.Address.Addr()]
 	})
