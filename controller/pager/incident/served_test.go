@@ -23,6 +23,8 @@ func isolateStandby(t *testing.T, paused ...string) *site {
 
 func TestVacancyThatOnlyAStandbyHasSeenPagesNoOtherSink(t *testing.T) {
 	s := isolateStandby(t)
+	s.run(10)
+	s.expect() // an earlier end would let d2 open it again, if that has not caught up yet
 	s.run(120)
 	s.expectText("had no contact with an active one", "d2 resolved outage/vip/10.0.0.100")
 	s.run(60, vipDown(webVIP))
