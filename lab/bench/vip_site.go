@@ -58,7 +58,8 @@ func (g *guest) withVIPSite(vips int, f func(*vipSite) error) (err error) {
 	err = f(s)
 	for _, d := range s.daemons {
 		if pid, missing := readPID(filepath.Join(d.dir, "vrrp.pid")); missing == nil {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+			_ = d.cmd.Process.Kill()               // first, or keepalived starts another child, which keeps its log open
+			_ = syscall.Kill(pid, syscall.SIGKILL) // both may have ended
 		}
 		err = errors.Join(err, d.kill())
 	}
