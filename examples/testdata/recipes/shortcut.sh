@@ -28,7 +28,7 @@ transfers() {
 }
 # bytes prints what an ipvsadm shows for the service on both directors, because a stall of this machine can move the VIP.
 bytes() { for n in 11 12; do on $n "$1 -Ln --stats --exact"; done | awk '$1 == "TCP" { n += $6 } END { printf "%d\n", n }'; }
-# During such a move, the server on the former holder gets some packets without IPVS. Without the shortcut's counters, over half are missing.
+# During such a move, the former holder's own server gets some packets without IPVS. The shortcut's share is far more than this margin.
 uploads_are_counted() { [ "$(bytes 'drover ipvsadm')" -ge $(($1 * 4000000 * 9 / 10)) ]; }
 
 transfers first
