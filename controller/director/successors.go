@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/gossip"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/director/internal/crosscheck"
 	"github.com/drover-lb/drover/controller/director/internal/peers"
@@ -30,6 +31,9 @@ type Standings struct {
 // candidate is a live director that is eligible for a group.
 type candidate struct {
 	standing
+	trackers gossip.Trackers // the report from which penalty was computed
+	spec     gossip.Spec
+
 	leaving    bool // it is being removed from the cluster
 	outdated   bool // it lacks acknowledged changes, of the specification or of a source
 	blocked    bool // it receives no sync datagrams
@@ -62,6 +66,7 @@ func (s *Standings) candidates(group, except string) (out []candidate) {
 		}
 		t, fewer := trackers[r.Node], s.o.Sync.Enabled && !KnowsConnections(x.Conns, holder.Conns)
 		c := candidate{leaving: m.Leaving(r.Node) || m.Excluded(r.Node), outdated: !s.store.CopiedTo(x), incomplete: fewer,
+			trackers: t, spec: x.Spec,
 			standing: standing{name: r.Node, penalty: t.Penalty(group), priority: cmp.Or(t.Priority, clusterconf.DefaultPriority),
 				preempts: t.Preempts, active: slices.Contains(x.Active, group)}}
 		if table := x.TableReport(); table != nil {

@@ -89,8 +89,7 @@ func (d *Director) followTrackers(ctx context.Context) {
 	}
 	for {
 		updated := d.Eligibility.watch()
-		trackers, others := d.peers.Trackers(), d.peers.Others()
-		d.Eligibility.configured.SetProven(trackers)
+		d.Eligibility.configured.SetProven(d.peers.Trackers())
 		d.Standings.modules.Store(d.Standings.missingModules())
 		own, trials := d.Standings.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
 		problems := append(trials, blindProblems(d.Settings.Name, d.crossCheck.Findings())...)
@@ -101,7 +100,7 @@ func (d *Director) followTrackers(ctx context.Context) {
 		_, undecided := d.Standings.blindness()
 		for i := range groups {
 			groups[i].undecided = undecided[groups[i].group]
-			if groups[i].evaluate(ctx, own, trackers, others) {
+			if groups[i].evaluate(ctx, own) {
 				poll = time.After(claimPoll)
 			}
 		}
@@ -122,20 +121,19 @@ func (d *Director) followTrackers(ctx context.Context) {
 // comparePenalty reports whether another director that can serve the group has a lower penalty than own, and returns the active one if it
 // has a higher one. A director that has not been seen yet counts as one whose trackers pass, so that this one does not preempt it right
 // after a start.
-func (p *preference) comparePenalty(own int) (deferring bool, holder standing) {
+func (p *preference) comparePenalty(own int) (deferring bool, holder candidate) {
 	deferring = own > 0 && slices.ContainsFunc(p.peers.All(), func(name string) bool { _, seen := p.node.Member(name); return !seen })
 	for _, c := range p.candidates(p.group, p.name) {
 		deferring = deferring || c.penalty < own
 		if c.active && c.penalty > own {
-			holder = c.standing
+			holder = c
 		}
 	}
 	return deferring, holder
 }
 
 // evaluate updates the election, and reports whether it must be called again soon even if nothing changes.
-func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers map[string]gossip.Trackers,
-	others map[string]gossip.Director) (poll bool) {
+func (p *preference) evaluate(ctx context.Context, own gossip.Trackers) (poll bool) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	deferring, holder := p.comparePenalty(own.Penalty(p.group))
@@ -156,14 +154,14 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 		p.eligibility.configured.RerunOptional(p.group)
 	}
 	// The blindness of the holder only counts if the probes of this director have proven it.
-	theirs := trackers[holder.name]
+	theirs := holder.trackers
 	if p.undecided || !slices.Contains(theirs.Blind[p.group], p.name) {
 		holder.penalty -= theirs.BlindPenalty(p.group)
 	}
 	holder.penalty -= own.BlindPenalty(p.group) + own.ModulePenalty(p.group)
 	// The holder may only seem to lack more modules because it is the first to apply a new service.
 	unproven := theirs.ModulePenalty(p.group) > own.ModulePenalty(p.group) && !slices.ContainsFunc(theirs.Modules[p.group], p.hasModule)
-	if !unproven && p.due(holder.name) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
+	if !unproven && p.due(holder.name) && p.mayRequest(ctx, holder) {
 		p.request(ctx, holder.name, theirs)
 	}
 	return true
@@ -178,13 +176,13 @@ func (p *preference) due(holder string) bool {
 }
 
 // mayRequest reports whether a handover from holder would succeed, and improve anything.
-func (p *preference) mayRequest(ctx context.Context, holder standing, theirs gossip.Spec) bool {
+func (p *preference) mayRequest(ctx context.Context, holder candidate) bool {
 	// If a shared back end fails, the trackers of all directors fail, but not at the same moment.
 	if p.eligibility.configured.ConfirmedPenalty(p.group, p.since) >= holder.penalty {
 		return false
 	}
 	// Voters would reject a director with an older specification after the holder has released the group.
-	if p.store.Replicated() && p.store.Source().Version != theirs.Version {
+	if p.store.Replicated() && p.store.Source().Version != holder.spec.Version {
 		return false
 	}
 	st, err := p.election.Status(ctx, p.group)
