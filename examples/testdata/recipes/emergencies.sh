@@ -56,6 +56,7 @@ majority)
 	;;
 downgrade) # $5 has the programs of the previous release
 	start_client $web
+	on 11 "drover save | sed 's/, other_ports: closed//' | drover apply -f -" # the only key from drover init that the release lacks
 	for n in 12 11 13; do
 		eventually on 11 'drover status --check && ! drover status | grep behind'
 		on $n "PATH=$5:\$PATH; $(quoted '^1\. Install the new package' | head -n 1)"
