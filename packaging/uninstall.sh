@@ -17,6 +17,7 @@ if [ -z "$dest" ] && [ -d /run/systemd/system ]; then
   done
   # The daemons' units have started them, and no other unit needs them.
   systemctl --quiet stop drover-drain drover-speaker.socket drover-speaker.service 2>/dev/null || true
+  systemctl reset-failed 'drover-*' || true # a failed unit would outlive its file, and keep the system degraded
 fi
 
 # empty DIR: remove a directory and its parents if they are empty, except for directories of the system

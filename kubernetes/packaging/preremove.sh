@@ -6,5 +6,8 @@ remove | 0) ;;
 *) exit 0 ;;
 esac
 command -v systemctl >/dev/null || exit 0
-[ ! -d /run/systemd/system ] || systemctl --quiet stop drover-kubernetes 'drover-kubernetes@*'
+if [ -d /run/systemd/system ]; then
+  systemctl --quiet stop drover-kubernetes 'drover-kubernetes@*'
+  systemctl reset-failed 'drover-kubernetes*' || true # a failed unit would outlive its file, and keep the system degraded
+fi
 systemctl --quiet --no-reload disable drover-kubernetes drover-kubernetes@.service

@@ -157,7 +157,12 @@ until_ok says three '10.0.0.100]?:7 +.*10.0.0.2]?:' ss -Htn state established
 on three systemctl --no-block poweroff
 until_ok test -e /run/closed
 
-say "a removal leaves no unit"
+say "a removal leaves no unit, not even a failed one"
+mkdir "$(root two)/etc/systemd/system/drover-realserver.service.d"
+printf '[Service]\nRestart=no\n' >"$(root two)/etc/systemd/system/drover-realserver.service.d/once.conf"
+on two systemctl daemon-reload
+until_ok on two systemctl is-failed drover-realserver
 last_lines 1 on two apt-get purge -y drover
-test -z "$(on two systemctl list-units --no-legend 'drover-*')"
+on two systemctl list-units --no-legend 'drover-*' >/run/said
+if grep . /run/said; then exit 1; fi
 say "done"
