@@ -9,15 +9,18 @@ if [ ! -e "$doc/installed" ]; then
   exit 1
 fi
 if [ -z "$dest" ] && [ -d /run/systemd/system ]; then
-  for unit in drover-director drover-realserver drover-distributor; do
+  units="drover-director drover-realserver drover-distributor"
+  helpers="drover-drain drover-speaker.socket drover-speaker.service"
+  for unit in $units; do
     if systemctl is-active --quiet $unit || systemctl is-enabled --quiet $unit 2>/dev/null; then
       echo "uninstall: first: systemctl disable --now $unit" >&2
       exit 1
     fi
   done
   # The daemons' units have started them, and no other unit needs them.
-  systemctl --quiet stop drover-drain drover-speaker.socket drover-speaker.service 2>/dev/null || true
-  systemctl reset-failed 'drover-*' || true # a failed unit would outlive its file, and keep the system degraded
+  systemctl --quiet stop $helpers 2>/dev/null || true
+  # A failed unit would outlive its file, and keep the system degraded. The command fails for units that are not loaded.
+  systemctl reset-failed $units $helpers 2>/dev/null || true
 fi
 
 # empty DIR: remove a directory and its parents if they are empty, except for directories of the system
