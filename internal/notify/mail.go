@@ -71,6 +71,8 @@ func (m *mail) attempt(ctx context.Context, list []*Event, mode notifyconf.TLS) 
 	raw := conn
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	defer raw.Close()
+	var attempt pending
+	attempt.begin(raw)
 	conn = &limitedConn{Conn: raw, left: maxConversation}
 	if mode == notifyconf.Implicit {
 		conn = tls.Client(conn, conf)
@@ -97,6 +99,7 @@ func (m *mail) attempt(ctx context.Context, list []*Event, mode notifyconf.TLS) 
 	if err := m.deliver(c, message(m.set, list)); err != nil {
 		return deliveryError(err)
 	}
+	attempt.answered()
 	_ = c.Quit() // the server has accepted the mail
 	return nil
 }

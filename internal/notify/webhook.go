@@ -114,7 +114,13 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		return &rejectedError{err}
 	}
 	var begun atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { begun.Store(true) }})
+	var attempt pending
+	defer attempt.abort()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn:              func(got httptrace.GotConnInfo) { attempt.begin(got.Conn) },
+		WroteHeaders:         func() { begun.Store(true) },
+		GotFirstResponseByte: attempt.answered,
+	})
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.set.URL, bytes.NewReader(body))
 	if err != nil {
 		return err
