@@ -71,8 +71,6 @@ func (m *mail) attempt(ctx context.Context, list []*Event, mode notifyconf.TLS) 
 	raw := conn
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	defer raw.Close()
-	var attempt pending
-	attempt.begin(raw)
 	conn = &limitedConn{Conn: raw, left: maxConversation}
 	if mode == notifyconf.Implicit {
 		conn = tls.Client(conn, conf)
@@ -96,10 +94,9 @@ func (m *mail) attempt(ctx context.Context, list []*Event, mode notifyconf.TLS) 
 			return fmt.Errorf("authentication: %w", replyError(err)) // not permanent: the file can be corrected
 		}
 	}
-	if err := m.deliver(c, message(m.set, list)); err != nil {
+	if err := m.deliver(c, raw, message(m.set, list)); err != nil {
 		return deliveryError(err)
 	}
-	attempt.answered()
 	_ = c.Quit() // the server has accepted the mail
 	return nil
 }
@@ -183,7 +180,7 @@ func startTLS(c *smtp.Client, conf *tls.Config, mode notifyconf.TLS) error {
 }
 
 // deliver sends the mail. It is delivered even if the server permanently rejects some recipients.
-func (m *mail) deliver(c *smtp.Client, text []byte) error {
+func (m *mail) deliver(c *smtp.Client, conn net.Conn, text []byte) error {
 	if err := c.Mail(m.set.From); err != nil {
 		return err
 	}
@@ -204,6 +201,8 @@ func (m *mail) deliver(c *smtp.Client, text []byte) error {
 	if err != nil {
 		return err
 	}
+	var attempt pending
+	attempt.begin(conn)
 	if _, err := w.Write(text); err != nil {
 		return err
 	}
@@ -212,6 +211,7 @@ func (m *mail) deliver(c *smtp.Client, text []byte) error {
 	if _, replied := errors.AsType[*textproto.Error](err); err != nil && !replied {
 		return &unconfirmedError{err} // RFC 1047
 	}
+	attempt.answered()
 	return err
 }
 

@@ -125,16 +125,20 @@ func TestAbandonedRequestDoesNotArriveLater(t *testing.T) {
 	}
 }
 
+func plainMail(server net.Listener) *mail {
+	set := &notifyconf.Mail{Host: "127.0.0.1", Port: server.Addr().(*net.TCPAddr).AddrPort().Port(), TLS: notifyconf.Off,
+		From: "lvs@example.com", To: []string{"ops@example.com"}, Helo: "d1"}
+	return &mail{set: set, log: slog.New(slog.DiscardHandler)}
+}
+
 func TestAbandonedMailDoesNotArriveLater(t *testing.T) {
 	s := mailServer(t, new(server))
 	relay := newStallingRelay(t, s.listener.Addr().String())
-	m := &mail{log: slog.New(slog.DiscardHandler), set: &notifyconf.Mail{Host: "127.0.0.1", Port: relay.Addr().(*net.TCPAddr).AddrPort().Port(),
-		From: "lvs@example.com", To: []string{"ops@example.com"}, Helo: "d1", TLS: notifyconf.Off}}
 	list := slices.Repeat([]*Event{event(strings.Repeat("x", 1<<10))}, stalledSize>>10)
-	relay.abandon(t, func(ctx context.Context) error { return m.send(ctx, list) })
+	relay.abandon(t, func(ctx context.Context) error { return plainMail(relay).send(ctx, list) })
 }
 
-func TestAnsweredConnectionEndsWithoutAReset(t *testing.T) {
+func TestAnsweredRequestEndsWithoutAReset(t *testing.T) {
 	ended := make(chan error, 1)
 	l := nettest.Serve(t, "tcp", "127.0.0.1:0", func(c net.Conn) {
 		_, err := http.ReadRequest(bufio.NewReader(c))
@@ -147,5 +151,29 @@ func TestAnsweredConnectionEndsWithoutAReset(t *testing.T) {
 	w := newWebhook(&notifyconf.Webhook{URL: "http://" + l.Addr().String()}, "")
 	if err := errors.Join(w.send(t.Context(), []*Event{event("down")}), <-ended); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAnsweredMailEndsWithoutAReset(t *testing.T) {
+	const untilRecipient = "220 test\r\n250 hello\r\n250 sender\r\n"
+	for name, replies := range map[string]string{
+		"accepted":          "250 recipient\r\n354 go on\r\n250 taken\r\n221 bye\r\n",
+		"refused recipient": "450 greylisted\r\n",
+		"refused text":      "250 recipient\r\n354 go on\r\n554 spam\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			ended := make(chan error, 1)
+			l := nettest.Serve(t, "tcp", "127.0.0.1:0", func(c net.Conn) {
+				_, _ = io.WriteString(c, untilRecipient+replies)
+				_, err := io.Copy(io.Discard, c)
+				ended <- err
+			})
+			if err := plainMail(l).send(t.Context(), []*Event{event("down")}); (err == nil) != (name == "accepted") {
+				t.Errorf("the attempt has returned %v", err)
+			}
+			if err := <-ended; err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
