@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -48,7 +47,7 @@ func mailServer(t *testing.T, s *server) *server {
 	// A certificate for 127.0.0.1.
 	h := httptest.NewTLSServer(http.NotFoundHandler())
 	s.cert = h.TLS.Certificates[0]
-	s.ca = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: h.Certificate().Raw})
+	s.ca = certificateOf(h)
 	h.Close()
 	var err error
 	if s.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
@@ -167,8 +166,10 @@ func (s *server) reply() string {
 	return strings.Join(s.commands, "\n")
 }
 
-func (s *server) mail(change func(*notifyconf.Mail)) *mail {
-	set := &notifyconf.Mail{Host: "127.0.0.1", Port: uint16(s.listener.Addr().(*net.TCPAddr).Port), From: "lvs@example.com",
+func (s *server) mail(change func(*notifyconf.Mail)) *mail { return mailTo(s.listener, change) }
+
+func mailTo(server net.Listener, change func(*notifyconf.Mail)) *mail {
+	set := &notifyconf.Mail{Host: "127.0.0.1", Port: uint16(server.Addr().(*net.TCPAddr).Port), From: "lvs@example.com",
 		To: []string{"ops@example.com", "night@example.com"}, Helo: "d1.example.com", TLS: notifyconf.Opportunistic}
 	if change != nil {
 		change(set)

@@ -3,11 +3,9 @@ package notify
 import (
 	"bufio"
 	"context"
-	"encoding/pem"
 	"errors"
 	"io"
 	"log"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -112,7 +110,7 @@ func TestAbandonedRequestDoesNotArriveLater(t *testing.T) {
 			} else {
 				srv.StartTLS()
 				set.URL = "https://" + relay.Addr().String()
-				set.CA = write(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})), 0o600)
+				set.CA = write(t, string(certificateOf(srv)), 0o600)
 			}
 			w := newWebhook(set, "")
 			if err := w.send(t.Context(), []*Event{event("the next event reuses this connection")}); err != nil {
@@ -125,17 +123,11 @@ func TestAbandonedRequestDoesNotArriveLater(t *testing.T) {
 	}
 }
 
-func plainMail(server net.Listener) *mail {
-	set := &notifyconf.Mail{Host: "127.0.0.1", Port: server.Addr().(*net.TCPAddr).AddrPort().Port(), TLS: notifyconf.Off,
-		From: "lvs@example.com", To: []string{"ops@example.com"}, Helo: "d1"}
-	return &mail{set: set, log: slog.New(slog.DiscardHandler)}
-}
-
 func TestAbandonedMailDoesNotArriveLater(t *testing.T) {
 	s := mailServer(t, new(server))
 	relay := newStallingRelay(t, s.listener.Addr().String())
 	list := slices.Repeat([]*Event{event(strings.Repeat("x", 1<<10))}, stalledSize>>10)
-	relay.abandon(t, func(ctx context.Context) error { return plainMail(relay).send(ctx, list) })
+	relay.abandon(t, func(ctx context.Context) error { return mailTo(relay, nil).send(ctx, list) })
 }
 
 func TestAnsweredRequestEndsWithoutAReset(t *testing.T) {
@@ -168,7 +160,8 @@ func TestAnsweredMailEndsWithoutAReset(t *testing.T) {
 				_, err := io.Copy(io.Discard, c)
 				ended <- err
 			})
-			if err := plainMail(l).send(t.Context(), []*Event{event("down")}); (err == nil) != (name == "accepted") {
+			m := mailTo(l, func(set *notifyconf.Mail) { set.To = set.To[:1] })
+			if err := m.send(t.Context(), []*Event{event("down")}); (err == nil) != (name == "accepted") {
 				t.Errorf("the attempt has returned %v", err)
 			}
 			if err := <-ended; err != nil {

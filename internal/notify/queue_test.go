@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"encoding/pem"
 	"errors"
 	"io"
 	"log/slog"
@@ -123,7 +122,7 @@ func TestDeadConnection(t *testing.T) {
 		go pass(b, c)
 		pass(c, b)
 	})
-	ca := filetest.Temp(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))
+	ca := filetest.Temp(t, "ca.pem", certificateOf(srv))
 	w := newWebhook(&notifyconf.Webhook{URL: "https://" + l.Addr().String() + "/", CA: ca}, "x")
 	list := []*Event{{ID: "1", Kind: notifyconf.Role, Time: time.Now()}}
 	if err := try(t.Context(), 10*time.Second, w, list); err != nil {

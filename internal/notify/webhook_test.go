@@ -30,6 +30,10 @@ func write(t *testing.T, content string, mode os.FileMode) string {
 	return path
 }
 
+func certificateOf(srv *httptest.Server) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})
+}
+
 func event(text string) *Event {
 	return &Event{ID: "d1-7-1", Time: time.Unix(1, 2), Director: "d1", Cluster: "lab", Kind: notifyconf.Health, Text: text, Service: "web",
 		Server: "web1", State: "down"}
@@ -133,7 +137,7 @@ func TestWebhookWithCA(t *testing.T) {
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()
 	defer srv.Close()
-	ca := write(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})), 0o644)
+	ca := write(t, string(certificateOf(srv)), 0o644)
 	with := newWebhook(&notifyconf.Webhook{URL: srv.URL, CA: ca}, "")
 	for range 2 {
 		if err := with.send(t.Context(), []*Event{event("x")}); err != nil {
