@@ -1,6 +1,6 @@
 // Command idle counts the instructions, wake-ups and memory of the daemons, beside keepalived. run.sh uses its commands:
 //
-//	idle watch SUBJECT NAME SECONDS ROLE=PID...  in the guest: measures daemons with their children
+//	idle watch SUBJECT NAME SECONDS ROLE=PID...  in the guest: measures daemons with their children; commas join the PIDs of a role
 //	idle run SUBJECT NAME PID COMMAND...         in the guest: measures a command, and the daemon PID meanwhile; 0 for none
 //	idle serve                                   in the guest: a server for the health checks
 //	idle report LOG...                           prints the results in the output of the guests, and fails if one exceeds its limit

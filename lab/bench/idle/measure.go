@@ -7,12 +7,15 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
-// commandRuns is how often a command runs. Its result is the median, because periodic work of the daemon falls into some runs.
-const commandRuns = 5
+const (
+	// commandRuns is how often a command runs. Its result is the median, because periodic work of the daemon falls into some runs.
+	commandRuns = 5
+	// samples is how often the daemons are read in a window, including its beginning and its end.
+	samples = 8
+)
 
 // printer writes the results of one measurement in the form that [results.read] expects.
 type printer struct {
@@ -24,43 +27,34 @@ func (p printer) print(measure string, value float64) {
 	fmt.Fprintf(p.out, "RESULT %s %s/%s %.2f\n", p.subject, p.name, measure, value)
 }
 
-// watchDaemons prints the instructions and wake-ups a second, and the final memory, of each ROLE=PID.
+// watchDaemons prints the instructions and wake-ups a second, and the memory, of each ROLE=PID[,PID...]. Each figure is a mean over the
+// window and over the role's daemons: equal agents differ by a third, and memory rises and falls between collections.
 func watchDaemons(p printer, seconds string, daemons []string) error {
 	window, err := time.ParseDuration(seconds + "s")
 	if err != nil {
 		return err
 	}
-	type start struct {
-		usage
-		role string
-		pid  int
-		time time.Time
-	}
-	starts := make([]start, len(daemons))
+	roles := make([]*role, len(daemons))
 	for i, d := range daemons {
-		s := &starts[i]
-		role, pid, _ := strings.Cut(d, "=")
-		s.role = role
-		s.pid, err = strconv.Atoi(pid)
-		if err != nil {
-			return fmt.Errorf("expected ROLE=PID, found %q", d)
-		}
-		s.usage, err = readUsage(s.pid)
-		if err != nil {
+		if roles[i], err = parseRole(d); err != nil {
 			return err
 		}
-		s.time = time.Now()
 	}
-	time.Sleep(window)
-	for _, s := range starts {
-		end, err := readUsage(s.pid)
-		if err != nil {
-			return err
+	for n := range samples {
+		if n > 0 {
+			time.Sleep(window / (samples - 1))
 		}
-		elapsed := time.Since(s.time).Seconds()
-		p.print(s.role+"/instructions", (end.instructions-s.instructions)/elapsed)
-		p.print(s.role+"/wake-ups", (end.wakeUps-s.wakeUps)/elapsed)
-		p.print(s.role+"/memory", end.memory)
+		for _, r := range roles {
+			if err := r.sample(); err != nil {
+				return err
+			}
+		}
+	}
+	for _, r := range roles {
+		mean := r.mean()
+		p.print(r.name+"/instructions", mean.instructions)
+		p.print(r.name+"/wake-ups", mean.wakeUps)
+		p.print(r.name+"/memory", mean.memory)
 	}
 	return nil
 }

@@ -22,7 +22,11 @@ func readUsage(pid int) (u usage, err error) {
 	if err != nil {
 		return u, err
 	}
-	for _, p := range members {
+	return sumUsage(members)
+}
+
+func sumUsage(pids []int) (u usage, err error) {
+	for _, p := range pids {
 		if err := u.add(p); err != nil {
 			return u, fmt.Errorf("failed to read the usage of process %d: %w", p, err)
 		}
