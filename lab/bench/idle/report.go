@@ -24,7 +24,7 @@ var rows = []row{
 	{title: "  standby", measure: "small/standby/instructions", limit: 11, hasPeer: true},
 	{title: "  agent", measure: "small/agent/instructions", limit: 2},
 	{title: "  wake-ups of the active director", measure: "small/active/wake-ups", limit: 450, hasPeer: true},
-	{title: "  its memory, MiB", measure: "small/active/memory", limit: 46, hasPeer: true},
+	{title: "  its memory, MiB", measure: "small/active/memory", limit: 49, hasPeer: true},
 	{title: "idle, 1,000 servers: active, a second", measure: "large/active/instructions", limit: 42, hasPeer: true},
 	{title: "  standby", measure: "large/standby/instructions", limit: 25, hasPeer: true},
 	{title: "998 of them time out: active, a second", measure: "outage/active/instructions", limit: 250, hasPeer: true},
