@@ -36,7 +36,8 @@ func watchDaemons(p printer, seconds string, daemons []string) error {
 	}
 	roles := make([]*role, len(daemons))
 	for i, d := range daemons {
-		if roles[i], err = parseRole(d); err != nil {
+		roles[i], err = parseRole(d)
+		if err != nil {
 			return err
 		}
 	}
