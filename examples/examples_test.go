@@ -70,8 +70,8 @@ var essentialLabs = []string{
 	"director-upgrade",  // connections survive an upgrade
 	"health",            // the reported health is what clients get
 	"from-keepalived",   // an existing setup can be replaced
-	"two-directors",     // never two active directors; connections survive a failover
 	"many-directors",    // capacity is not limited to one host
+	"two-directors",     // never two active directors; connections survive a failover
 	"arp-problem",       // no real server answers ARP for the VIP
 	"hand-edits",        // the kernel's table is read, not assumed
 }
