@@ -22,6 +22,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
 	"github.com/drover-lb/drover/internal/phrase"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 )
@@ -47,7 +48,7 @@ func mailServer(t *testing.T, s *server) *server {
 	// A certificate for 127.0.0.1.
 	h := httptest.NewTLSServer(http.NotFoundHandler())
 	s.cert = h.TLS.Certificates[0]
-	s.ca = certificateOf(h)
+	s.ca, _ = certtest.PEM(&s.cert)
 	h.Close()
 	var err error
 	if s.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/polltest"
 )
@@ -110,7 +111,8 @@ func TestAbandonedRequestDoesNotArriveLater(t *testing.T) {
 			} else {
 				srv.StartTLS()
 				set.URL = "https://" + relay.Addr().String()
-				set.CA = write(t, string(certificateOf(srv)), 0o600)
+				cert, _ := certtest.PEM(&srv.TLS.Certificates[0])
+				set.CA = write(t, string(cert), 0o600)
 			}
 			w := newWebhook(set, "")
 			if err := w.send(t.Context(), []*Event{event("the next event reuses this connection")}); err != nil {

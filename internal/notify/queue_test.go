@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 	"github.com/drover-lb/drover/internal/testutil/nettest"
 	"github.com/drover-lb/drover/internal/testutil/runtest"
@@ -122,7 +123,8 @@ func TestDeadConnection(t *testing.T) {
 		go pass(b, c)
 		pass(c, b)
 	})
-	ca := filetest.Temp(t, "ca.pem", certificateOf(srv))
+	cert, _ := certtest.PEM(&srv.TLS.Certificates[0])
+	ca := filetest.Temp(t, "ca.pem", cert)
 	w := newWebhook(&notifyconf.Webhook{URL: "https://" + l.Addr().String() + "/", CA: ca}, "x")
 	list := []*Event{{ID: "1", Kind: notifyconf.Role, Time: time.Now()}}
 	if err := try(t.Context(), 10*time.Second, w, list); err != nil {

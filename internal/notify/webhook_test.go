@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"io"
 	"log"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/conf/notifyconf"
+	"github.com/drover-lb/drover/internal/testutil/certtest"
 	"github.com/drover-lb/drover/internal/testutil/filetest"
 )
 
@@ -28,10 +28,6 @@ func write(t *testing.T, content string, mode os.FileMode) string {
 	path := filetest.Temp(t, "file", content)
 	filetest.Chmod(t, path, mode)
 	return path
-}
-
-func certificateOf(srv *httptest.Server) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})
 }
 
 func event(text string) *Event {
@@ -137,7 +133,8 @@ func TestWebhookWithCA(t *testing.T) {
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()
 	defer srv.Close()
-	ca := write(t, string(certificateOf(srv)), 0o644)
+	cert, _ := certtest.PEM(&srv.TLS.Certificates[0])
+	ca := write(t, string(cert), 0o644)
 	with := newWebhook(&notifyconf.Webhook{URL: srv.URL, CA: ca}, "")
 	for range 2 {
 		if err := with.send(t.Context(), []*Event{event("x")}); err != nil {
